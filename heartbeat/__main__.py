@@ -26,6 +26,7 @@ with startup_imports(__name__):
     from heartbeat.supervision.child_processes import CommandOf
     from heartbeat.systemd_unit import notify
     from ipc.files.node_directories import NodeDirectories
+    from ipc.files.start_problem import record_start_failure
     from ipc.log.record import Note
     from ipc.log.rotation import OUTPUT_VARIABLE, reopen_output
     from ipc.log.syslog import FACILITY_VARIABLE
@@ -51,8 +52,9 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     except (OSError, StateUnreadable) as error:
         return _fail(str(error))
     if lock is None:
-        return _fail(f"another heartbeat daemon is already using the run directory {directories.run}")
-    checked = check_files(directories, name)
+        sys.stderr.write(f"heartbeat: another heartbeat daemon is already using the run directory {directories.run}\n")
+        return FAILED
+    checked = check_files(directories, name, unavailable=None)  # the daemon waits for unavailable links
     if checked.config is None or checked.keys is None:
         for line in checked.lines:
             sys.stderr.write(line + "\n")
@@ -111,6 +113,7 @@ def _when_ready(log: Log) -> Callable[[], None]:
 
 def _fail(text: str) -> int:
     sys.stderr.write(f"heartbeat: {text}\n")
+    record_start_failure(NodeDirectories.from_environment().run, text)
     return FAILED
 
 

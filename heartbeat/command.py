@@ -5,6 +5,7 @@ import contextlib
 import os
 import select
 import shutil
+import signal
 import subprocess
 import sys
 import textwrap
@@ -28,6 +29,7 @@ from ipc import entry_points, node_options
 from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.files.start_problem import clear_start_problem, record_start_failure, start_problem
 from ipc.module_command import module_command
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from ipc.text.integer_parsing import is_number
@@ -90,6 +92,9 @@ BASES = {
     "votequorum": "decided by Corosync",
     "none": "no basis",
 }
+
+_errors: list[str] = []
+"""The messages on standard error, which are stored if a start fails."""
 
 
 class _NotPermitted(Exception):
@@ -255,6 +260,7 @@ def _print(text: str) -> None:
 
 
 def _print_error(text: str) -> None:
+    _errors.append(text)
     _write(sys.stderr, text + "\n")
 
 
@@ -284,10 +290,19 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if running is not None:
         _print(f"heartbeat is already running on {running.node} (pid {running.pid})")
         return OK
+    _errors.clear()
+    earlier = start_problem(directories.run)
+    result = _start_stopped_node(options, directories)
+    if result != OK and start_problem(directories.run) in ("", earlier):  # the daemon's own record is more precise
+        record_start_failure(directories.run, "\n".join(_errors))
+    return result
+
+
+def _start_stopped_node(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if not hasattr(os, "pidfd_open"):
         _print_error(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
         return FAILED
-    result = _check(options, directories, quiet=True)
+    result = _check(options, directories, for_start=True)
     if result != OK:
         _print_error("heartbeat: nothing was started")
         return result
@@ -297,8 +312,9 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     except OSError as error:
         _print_error(f"heartbeat: cannot create {error.filename}: {error.strerror}")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
-    if (result := _start_corosync(options, directories)) != OK:
-        return result
+    if (ended := _start_corosync(options, directories)) is not None:
+        return ended
+    clear_start_problem(directories.run)
     command, environment = _daemon(options, directories)
     if options.foreground:
         os.chdir("/")
@@ -308,18 +324,69 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     return _start_in_background(command, environment, directories)
 
 
-def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Start Corosync if ha.cf selects it as the cluster stack. Return an exit code."""
+def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -> int | None:
+    """Start Corosync if ha.cf selects it. Return an exit code if this command must not go on to start the daemon."""
     config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
     if config is None or config.engine != "corosync":
-        return OK
-    from heartbeat.corosync import runtime_config, service_control  # noqa: PLC0415 - slow to import
+        return None
+    from heartbeat.corosync import network_wait, runtime_config, service_control  # noqa: PLC0415 - slow to import
 
     try:
+        if not service_control.is_running():
+            if options.foreground:
+                network_wait.wait_for_network(directories.run, _node(options))
+            elif reason := network_wait.missing_prerequisite(_node(options)):
+                _print(network_wait.waiting_message(reason))
+                return _start_later(options, directories)
         service_control.start_for(_node(options))
     except (OSError, runtime_config.RingUnusable) as error:
         _print_error(f"heartbeat: {error}\nheartbeat: nothing was started")
         return NOT_CONFIGURED if isinstance(error, runtime_config.RingUnusable) else FAILED
+    return None
+
+
+def _start_later(options: argparse.Namespace, directories: NodeDirectories) -> int:
+    """Leave a start that has to wait for the network to systemd, or else to a background process."""
+    from heartbeat.corosync.network_wait import waiting_process  # noqa: PLC0415 - slow to import
+
+    if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)):
+        if reason := systemd_unit.run_systemctl("--no-block", "start", systemd_unit.UNIT):
+            _print_error(f"heartbeat: {reason}")
+            return FAILED
+    elif not waiting_process(directories.run):
+        command, environment = _daemon(options, directories, entry_points.HEARTBEAT_COMMAND)
+        null = subprocess.DEVNULL
+        command += ["start", "--foreground"]
+        process = subprocess.Popen(
+            command, env=environment, cwd="/", stdin=null, stdout=null, stderr=null, start_new_session=True
+        )
+        process.returncode = 0  # the process outlives this command, so Popen must not wait for it
+    # Return only when `heartbeat stop` is able to find the start.
+    deadline = time.monotonic() + START_S_MAX
+    while time.monotonic() < deadline and not (waiting_process(directories.run) or _query_status(directories)):
+        time.sleep(0.05)
+    return OK
+
+
+def _cancel_waiting_start(directories: NodeDirectories) -> int:
+    """Cancel a start that is waiting for the network, if there is one. Return an exit code."""
+    from heartbeat.corosync import network_wait, service_control  # noqa: PLC0415 - slow to import
+
+    if not (pid := network_wait.waiting_process(directories.run)):
+        return OK
+    reason = ""
+    if pid in (systemd_unit.query_unit().main_pid, systemd_unit.query_unit(service_control.UNIT).control_pid):
+        reason = systemd_unit.run_systemctl("stop", systemd_unit.UNIT, service_control.UNIT)
+    else:
+        try:
+            os.kill(pid, signal.SIGTERM)
+            _wait_for_exit(pid)
+        except OSError as error:
+            reason = str(error.strerror)
+    if reason:
+        _print_error(f"heartbeat: cannot cancel the start that is waiting for the network: {reason}")
+        return FAILED
+    _print("cancelled the start that was waiting for the network")
     return OK
 
 
@@ -332,9 +399,9 @@ def _start_by_systemd(directories: NodeDirectories) -> int:
     return OK
 
 
-def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: bool = False) -> int:
+def _check(options: argparse.Namespace, directories: NodeDirectories, *, for_start: bool = False) -> int:
     """Validate the configuration files, print errors and warnings, and return an exit code."""
-    checked = check_all(directories, _node(options))
+    checked = check_all(directories, _node(options), for_start=for_start)
     for line in checked.lines:
         _print_error(line)
     if checked.config is None:
@@ -343,7 +410,7 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: 
         return NO_PERMISSION if hidden else NOT_CONFIGURED
     if not _check_node_options(directories):
         return NOT_CONFIGURED
-    if not quiet:
+    if not for_start:
         whose = (
             "for engine corosync" if checked.config.engine == "corosync" else f"of {len(checked.config.nodes)} nodes"
         )
@@ -377,8 +444,10 @@ def _read_denied(path: Path) -> bool:
     return False
 
 
-def _daemon(options: argparse.Namespace, directories: NodeDirectories) -> tuple[list[str], dict[str, str]]:
-    command, environment = module_command(entry_points.HEARTBEAT)
+def _daemon(
+    options: argparse.Namespace, directories: NodeDirectories, module: str = entry_points.HEARTBEAT
+) -> tuple[list[str], dict[str, str]]:
+    command, environment = module_command(module)
     command = [*command, "--node", _node(options)]
     if options.bind:
         command += ["--bind", options.bind]
@@ -436,7 +505,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
             _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
         _print("heartbeat is not running")
-        return OK
+        return _cancel_waiting_start(directories)
     with connection:
         running = _query_status(directories)
         if _names_another_node(options, running):
@@ -524,7 +593,7 @@ def _wait_for_exit(pid: int) -> bool:
 
 def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
     """Restart the node. Validate the configuration first, to avoid stopping a node that could not start again."""
-    result = _check(options, directories, quiet=True)
+    result = _check(options, directories, for_start=True)
     if result == OK and not options.force:
         result = _check_restart(directories)
     if result != OK:
@@ -606,6 +675,8 @@ def _status(options: argparse.Namespace, directories: NodeDirectories) -> int:
             _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
         _print(f"heartbeat is not running on {_node(options)}")
+        if problem := start_problem(directories.run):
+            _print(problem)
         return NOT_RUNNING
     for line in render_status(status):
         _print(line)
@@ -624,6 +695,7 @@ def render_status(status: Status) -> list[str]:
         lines.append(f"quorum: {_describe_quorum(status.quorum)}")
     for link in status.links:
         lines += [_describe_link(link), *_describe_mtu_problems(link)]
+    lines += [f"waiting for {each.name}: {each.reason}" for each in status.waiting_links]
     lines += [f"rejecting packets from {each.address}: {each.reason}" for each in status.refused]
     lines += [f"{name}: {state}" for name, state in status.processes]
     return lines

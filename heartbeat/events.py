@@ -146,6 +146,15 @@ class ArbiterSaid(msgspec.Struct, frozen=True, tag=True):
     answer: ArbiterAnswer
 
 
+class ReachChanged(msgspec.Struct, frozen=True, tag=True):
+    """Event: a link or ping target became usable or unusable."""
+
+    has_link: bool
+    """Whether at least one link is open."""
+    pings: bool
+    """Whether any usable ping address is configured."""
+
+
 class AddressAnswered(msgspec.Struct, frozen=True, tag=True):
     """Event: a ping target outside the cluster, such as a router, replied to a ping."""
 
@@ -172,7 +181,7 @@ LayerEvent = (
 )
 """The events common to both cluster stacks."""
 
-Event = LayerEvent | ArbiterSaid | AddressAnswered | DatagramReceived | Reconfigured
+Event = LayerEvent | ArbiterSaid | AddressAnswered | DatagramReceived | ReachChanged | Reconfigured
 
 
 # effects: the node -> the shell

@@ -157,6 +157,15 @@ class NarrowPath(msgspec.Struct, frozen=True, array_like=True):
     """The size of the largest probe that arrived."""
 
 
+class WaitingLink(msgspec.Struct, frozen=True):
+    """A link, `ucast` line, ping target or arbiter that the node cannot use yet and keeps retrying."""
+
+    name: str
+    reason: str
+    device: str = ""
+    """The interface in ha.cf, if the whole link is affected."""
+
+
 class LinkNow(msgspec.Struct, frozen=True):
     """A snapshot of one link's state."""
 
@@ -266,6 +275,7 @@ class NodeNow(msgspec.Struct, frozen=True):
     """The stalls since heartbeat started that no later one has exceeded, the longest first."""
     lost_after_ms: int = 0
     """The length of a stall after which the node is declared lost. 0 for an older version."""
+    waiting_links: tuple[WaitingLink, ...] = ()
 
     @property
     def all_links(self) -> tuple[LinkNow, ...]:

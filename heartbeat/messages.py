@@ -5,7 +5,7 @@ from typing import Literal
 
 import msgspec
 
-from heartbeat.file_changes import FilesTaken, NarrowPath, RefusedSender, TakeFiles
+from heartbeat.file_changes import FilesTaken, NarrowPath, RefusedSender, TakeFiles, WaitingLink
 from ipc.supervision import Attach, SupervisorToChild
 from ipc.time_units import Milliseconds
 
@@ -390,6 +390,7 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     """The active deadtime, or 0 if the daemon's version does not report it."""
     is_arbiter_silent: bool = False
     """Whether an arbiter is configured and does not answer."""
+    waiting_links: tuple[WaitingLink, ...] = ()
 
 
 def why_no_commands(status: Status | None) -> str:

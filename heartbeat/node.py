@@ -19,6 +19,7 @@ from heartbeat.events import (
     Paused,
     Persisted,
     PersistFailed,
+    ReachChanged,
     Reconfigured,
     SendDatagram,
 )
@@ -204,6 +205,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 return self._run_session(event, now)
             case Booted():
                 return [*self._quorum_state.notes(self._configured), *self._boot(event, now)]
+            case ReachChanged(has_link, pings):
+                return self._quorum_state.set_reach(now, has_link=has_link, pings=pings)
             case ArbiterSaid(answer):
                 return self._quorum_state.on_arbiter_reply(answer, now)
             case AddressAnswered(asked_at):

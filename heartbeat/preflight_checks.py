@@ -1,12 +1,11 @@
 """Validate a node's configuration files before startup and report all problems at once."""
 
-import contextlib
 import os
 import shlex
 import stat
 import subprocess
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import msgspec
@@ -16,10 +15,13 @@ from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
 from heartbeat.config.cib_import_settings import NOTHING_NAMED, ForImport
 from heartbeat.config.cluster_stack import last_engine
 from heartbeat.config.cluster_wide_settings import cluster_wide_values, differences
-from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
-from heartbeat.config.links import Link, describe
+from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
+from heartbeat.config.links import Link, Mcast, describe
+from heartbeat.file_changes import WaitingLink
+from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import Status, StatusQuery
-from heartbeat.network.links import LinkError, check_links, plan_links
+from heartbeat.network.links import LinkError, LinkPlan, group_links, require_device, require_ipv6
+from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
@@ -44,15 +46,29 @@ class CheckedFiles:
     named: ForImport = NOTHING_NAMED
     """The nodes and fence devices listed in ha.cf, available even if the file has errors."""
     severities: tuple[Severity, ...] = ()
+    lookups: Lookups = field(default_factory=dict)
+
+
+LinkSeverity = Callable[[Link], Severity]
+"""Returns how to report a link whose interface or host name is missing. Only "error" rejects the configuration."""
+
+
+def is_waiting(link: Link, waiting: Sequence[WaitingLink]) -> bool:
+    """Return whether the running daemon is already waiting for the host name or the interface of an ha.cf line."""
+    return any(link.device == each.device or describe(link) == each.name for each in waiting)
 
 
 def check_files(
-    directories: NodeDirectories, node: str, changed: Mapping[str, bytes] | None = None, only_ipv4: Sequence[str] = ()
+    directories: NodeDirectories,
+    node: str,
+    changed: Mapping[str, bytes] | None = None,
+    only_ipv4: Sequence[str] = (),
+    unavailable: LinkSeverity | None = lambda _: "error",
 ) -> CheckedFiles:
     """Validate ha.cf and authkeys, including the network interfaces and host names that ha.cf refers to.
 
     `changed` maps a file name to new content to check in place of the file. `only_ipv4` lists the nodes whose software
-    version does not support IPv6.
+    version does not support IPv6. If `unavailable` is None, interfaces and host names are not checked.
     """
     path, secrets = directories.config / "ha.cf", directories.config / "authkeys"
     changed = changed or {}
@@ -61,17 +77,13 @@ def check_files(
     if keys.keys is not None and secrets.name in changed:
         keys = parse_authkeys(changed[secrets.name], secrets)
     problems = [*result.problems, *keys.problems]
-    impossible = dict(check_links(tuple(result.link_lines)))
-    possible = tuple(link for link in result.link_lines if link not in impossible)
-    for link, reason in impossible.items():
-        line, text = result.link_lines[link], f"{describe(link)}: {reason}"
-        if possible and link in result.dispensable:
-            problems.append(Problem("warning", path, line, f"{text}; the line is ignored"))
-        else:
-            problems.append(Problem("error", path, line, text))
+    lookups = start_lookups(result.link_lines if unavailable else ())
+    if unavailable is not None:
+        problems += _check_links(result, path, lookups, unavailable)
     logs: dict[str, str] = {}
     if result.config is not None:
-        problems += _check_ipv4(possible, [name for name in only_ipv4 if name in result.config.nodes], path)
+        plans = group_links(result.config.links, resolved(lookups))
+        problems += _check_ipv4(plans, [name for name in only_ipv4 if name in result.config.nodes], path)
         problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
         for name, why in _unwritable_logs(result.config, directories.log).items():
             logs[name] = str(directories.log / _OWN_LOGS[name])
@@ -83,11 +95,30 @@ def check_files(
         return CheckedFiles(None, None, lines, result.named, severities)
     config = replace(
         result.config,
-        links=tuple(link for link in result.config.links if link in possible),
         logfile=logs.get("logfile", result.config.logfile),
         debugfile=logs.get("debugfile", result.config.debugfile),
     )
-    return CheckedFiles(config, keys.keys, lines, result.named, severities)
+    return CheckedFiles(config, keys.keys, lines, result.named, severities, lookups)
+
+
+def _check_links(result: HaConfigResult, path: Path, lookups: Lookups, unavailable: LinkSeverity) -> Iterator[Problem]:
+    """Report the links that are unusable on this machine at present."""
+    wait_for_all(lookups.values(), BRIEF_WAIT_S)
+    wait_for_all((lookup for link, lookup in lookups.items() if unavailable(link) == "error"), FULL_WAIT_S)
+    reasons = {}
+    for link in result.link_lines:
+        try:
+            require_device(link.device)
+            if is_ipv6(lookups[link].address() if link in lookups else link.group if isinstance(link, Mcast) else ""):
+                require_ipv6()
+        except LinkError as error:
+            reasons[link] = f"{describe(link)}: {error}"
+    for link, text in reasons.items():
+        severity = unavailable(link)
+        if severity == "error" and link in result.dispensable and len(reasons) < len(result.link_lines):
+            severity = "warning"
+        outlook = "" if severity == "error" else "; the node can run without this link until it becomes available"
+        yield Problem(severity, path, result.link_lines[link], text + outlook)
 
 
 def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[Problem]:
@@ -119,21 +150,13 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
     ]
 
 
-def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> list[Problem]:
+def _check_ipv4(plans: Sequence[LinkPlan], needing: Sequence[str], path: Path) -> list[Problem]:
     """Reject an IPv6-only configuration that would disconnect the IPv4-only nodes in `needing`."""
-    with contextlib.suppress(LinkError):  # name resolution errors are reported when the link is opened
-        if needing and links and all(plan.is_ipv6 for plan in plan_links(links)):
-            names = ", ".join(needing)
-            text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
-            return [
-                Problem(
-                    "error",
-                    path,
-                    0,
-                    text,
-                    expected=f"ha.cf to keep an IPv4 link until Pacekeeper on {names} is updated",
-                )
-            ]
+    if needing and plans and all(plan.is_ipv6 for plan in plans):
+        names = ", ".join(needing)
+        text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
+        expected = f"ha.cf to keep an IPv4 link until Pacekeeper on {names} is updated"
+        return [Problem("error", path, 0, text, expected=expected)]
     return []
 
 
@@ -182,20 +205,27 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
     return problems
 
 
-def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
+def check_all(directories: NodeDirectories, node: str, *, for_start: bool = False) -> CheckedFiles:
     """Validate ha.cf, authkeys, haresources and cib.xml.
 
     The last two are checked in a subprocess. If the node is running, its ha.cf is also compared with that of the other
     members.
+
+    With `for_start`, a missing interface, address or host name is not an error. On a running node, this applies only to
+    links that are already waiting, so that a restart cannot lose a working link to a typing error.
     """
     status = running_status(directories)
-    checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else ())
+
+    def unavailable(link: Link) -> Severity:
+        return "warning" if for_start and (status is None or is_waiting(link, status.waiting_links)) else "error"
+
+    checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else (), unavailable=unavailable)
     right, lines = _check_in_subprocess(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
     if checked.config is not None and checked.config.engine == "corosync":
         from heartbeat.corosync import service_control  # noqa: PLC0415 - slow to import; no daemon runs this check
 
-        if obstacle := service_control.preflight_error(node):
+        if obstacle := service_control.preflight_error(node, may_wait=for_start):
             right = False
             others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
     lines = (*checked.lines, *lines, *map(render, others))

@@ -31,6 +31,7 @@ REPLICATION_INSPECTION = "crmsh.tools.replication"
 REMOTE_INSPECTION = "crmsh.tools.remote_inspection"
 
 # Helpers of commands and systemd units
+COROSYNC_NETWORK_WAIT = "heartbeat.corosync.network_wait"
 HEARTBEAT_COMMAND = "heartbeat.command"
 JOIN_LISTENER = "crmsh.tools.join_gate"
 MAN_PAGE_WRITER = "crmsh.shell.manual"

@@ -16,6 +16,7 @@ from heartbeat import systemd_unit
 from heartbeat.config.corosync_conf import BadConf, encoded, parse
 from heartbeat.corosync.config_files import CONF, read_conf, validation_errors
 from heartbeat.corosync.library_bindings import Cfg, Cmap, CorosyncError, NotRunning, call_with_timeout, load_all
+from heartbeat.corosync.network_wait import missing_prerequisite
 from heartbeat.corosync.runtime_config import RingUnusable, check_file, query_ring
 
 UNIT = "corosync.service"
@@ -43,8 +44,11 @@ def is_running() -> bool:
     return True
 
 
-def preflight_error(node: str) -> str:
-    """Return the reason why this node cannot use Corosync, or an empty string. This does not start Corosync."""
+def preflight_error(node: str, *, may_wait: bool = False) -> str:
+    """Return the reason why this node cannot use Corosync, or an empty string. This does not start Corosync.
+
+    With `may_wait`, a missing address or host name is not an error.
+    """
     try:
         load_all()
         if os.geteuid() != 0:
@@ -55,6 +59,8 @@ def preflight_error(node: str) -> str:
         _program()
         text = read_conf(CONF)
         check_file(parse(text), node)
+        if missing := missing_prerequisite(node):
+            return "" if may_wait else missing
         said = validation_errors(encoded(text))
     except BadConf as error:
         return error.at(CONF)
@@ -130,7 +136,8 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
 
 def stop() -> None:
     """Stop Corosync and wait for it to exit. Pacekeeper must be stopped first. Raises CorosyncError."""
-    if systemd_unit.query_unit(UNIT).main_pid:
+    unit = systemd_unit.query_unit(UNIT)
+    if unit.main_pid or unit.control_pid:
         if reason := systemd_unit.run_systemctl("stop", UNIT):
             raise CorosyncError(f"Corosync failed to stop: {reason}")
         return

@@ -321,7 +321,6 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         async with self._taking:
             ready = await asyncio.to_thread(self._read_files, take)
             if isinstance(ready, PreparedReload) and (risks := risks_of(ready)):
-                ready.discard()
                 ready = FilesTaken(take.number, ok=False, problems=(*risks, OVERRIDE))
             answer = ready.answer if isinstance(ready, PreparedReload) else ready
             if isinstance(ready, PreparedReload):

@@ -247,7 +247,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
                 take.number, not problems, changes, problems=problems, keys=self._lock.show(self._keys.keys)
             )
         running = ActiveConfig(place.name, place.bind, place.directories, self._file, self._keys.keys, ())
-        return prepare_reload(take, running, self._lock, None)
+        return prepare_reload(take, running, self._lock)
 
     def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
         self._file = ready.config
@@ -257,7 +257,9 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
 
     async def _snapshot(self) -> NodeNow:
         ring = await asyncio.to_thread(config_files.ring_now)
-        return msgspec.structs.replace(self._node_now(self._links.now()), ring=ring)
+        return msgspec.structs.replace(
+            self._node_now(self._links.now()), ring=ring, waiting_links=self._links.waiting()
+        )
 
     # effects
 
@@ -308,7 +310,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         unless Corosync encrypts its traffic.
         """
         commands = "unencrypted" if status.commands == "on" and not self._ring.is_encrypted else status.commands
-        return msgspec.structs.replace(status, commands=commands)
+        return msgspec.structs.replace(status, commands=commands, waiting_links=self._links.waiting())
 
 
 def _effective_config(file: HaConfig, ring: Ring) -> HaConfig:

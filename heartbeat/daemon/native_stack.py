@@ -1,6 +1,7 @@
 """The I/O shell of the native cluster stack, which converts datagrams into events and sends the core's packets."""
 
 import os
+from collections.abc import Callable
 from typing import assert_never
 
 import msgspec
@@ -22,14 +23,16 @@ from heartbeat.events import (
     DurableState,
     Effect,
     Event,
+    ReachChanged,
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow
+from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow, WaitingLink
 from heartbeat.ip_addresses import with_port
 from heartbeat.messages import LinkStatus, Status
 from heartbeat.network.link_manager import LinkManager
-from heartbeat.network.links import UdpLink, open_links
+from heartbeat.network.link_reconciler import LinkReconciler
+from heartbeat.network.links import UdpLink
 from heartbeat.network.mtu_probes import LinkProbes
 from heartbeat.network.packet_reader import PacketReader
 from heartbeat.network.periodic_pings import PingRounds
@@ -66,8 +69,9 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         message_max = limits_of(os.environ).message
         self._packets = PacketReader()
         self._watch = LinkManager(config.deadtime, self._datagram, log.note, self._links_renewed)
+        self._reconciler = LinkReconciler(self._watch, place.bind, log.note)
         pings = self._open_pings(config, log)
-        self._pings = PingRounds(pings)
+        self._pings = PingRounds(pings, self._report_reach)
         self._arbiter = ArbiterLink(config.arbiter, keys, place.bind, log.note, self._count_refusal)
         ties = msgspec.structs.replace(config.ties(), pings=pings.has_external_address)
         self._node = HeartbeatNode(
@@ -78,17 +82,20 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         self._meter = TimeMeter(place.directories.state, self._echo_peers, self._send_echo, log.note)
 
     async def _open(self) -> None:
-        links = open_links(self._config.links, self._place.bind)
-        self._watch.begin(links, self._config.nodes)
-        await self._streams.listen(links)
+        self._watch.nodes = self._config.nodes
+        await self._reconciler.open(self._config.links)
+        await self._streams.listen(self._watch.links)
 
     def _start_background_work(self) -> None:
+        self._report_reach()
+        self._reconciler.begin(self._links_changed)
         self._pings.begin()
         self._probes.begin()
         self._arbiter.begin(lambda answer: self.queue_event(ArbiterSaid(answer)))
         self._meter.begin()
 
     def _close(self) -> None:
+        self._reconciler.close()
         self._watch.close()
         self._pings.close()
         self._probes.close()
@@ -100,34 +107,51 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
     def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
         place, links = self._place, tuple(self._watch.links)
         running = ActiveConfig(
-            place.name, place.bind, place.directories, self._config, self._keys.keys, links, self._watch.only_ipv4
+            place.name,
+            place.bind,
+            place.directories,
+            self._config,
+            self._keys.keys,
+            links,
+            self._watch.only_ipv4,
+            self._reconciler.waiting,
         )
-        return prepare_reload(take, running, self._lock, lambda config: self._open_pings(config, self._log))
+        return prepare_reload(take, running, self._lock)
+
+    async def apply_files(
+        self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
+    ) -> FilesTaken:
+        """Reload ha.cf and authkeys, and update the links before replying."""
+        answer = await super().apply_files(take, risks_of)
+        if answer.ok and not take.trial:
+            await self._reconciler.reconcile()
+        return answer
 
     def _apply_config(self, ready: PreparedReload, take: TakeFiles) -> None:
         timing = None if ready.config.timing() == self._config.timing() else ready.config.timing()
         self._notice_pause()  # using the old timeouts
+        has_new_pings = ready.config.ping != self._config.ping
         self._config = ready.config
         if timing is not None:
             self._watch.silent_after = ready.config.deadtime
             self._retime()
-        self._watch.begin(ready.links.perform(), ready.config.nodes)
+        self._watch.begin([], ready.config.nodes)
+        self._reconciler.configure(ready.config.links, ready.lookups)
         self._links_renewed()
         if ready.keys != self._keys.keys:
             self._keys.set_keys(ready.keys)
             self._arbiter.set_keys(ready.keys)
-        if ready.pings is not None:
-            self._pings.replace(ready.pings)
-        self.queue_event(
-            Reconfigured(ready.config.nodes, None if ready.pings is None else ready.pings.has_external_address, timing)
-        )
+        if has_new_pings:
+            self._pings.replace(self._open_pings(ready.config, self._log))
+        pings = self._pings.pings.has_external_address if has_new_pings else None
+        self.queue_event(Reconfigured(ready.config.nodes, pings, timing))
         if isinstance(take.change, MeasureTimes):
             self._meter.switch(on=take.change.on)
 
     async def _snapshot(self) -> NodeNow:
         now = self._node_now(link_snapshots(self._config, self._watch.links, self._streams))
         times = TimesNow(self._config.keepalive, self._config.deadtime, self._meter.days)
-        return msgspec.structs.replace(now, times=times)
+        return msgspec.structs.replace(now, times=times, waiting_links=self._waiting_links())
 
     def _open_pings(self, config: HaConfig, log: Log) -> Pings:
         return Pings(
@@ -187,6 +211,14 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     def _links_renewed(self) -> None:
         self._listen(self._watch.links)
+
+    def _links_changed(self) -> None:
+        self._links_renewed()
+        self._report_reach()
+        self._update_crash_announcer(boot_clock())
+
+    def _report_reach(self) -> None:
+        self.queue_event(ReachChanged(self._reconciler.has_link, self._pings.pings.has_external_address))
 
     def _datagram(self, link: UdpLink, data: bytes, source: tuple[str, int]) -> None:
         try:
@@ -251,4 +283,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         return links
 
     def _own_status(self, status: Status) -> Status:
-        return msgspec.structs.replace(status, only_ipv4=self._watch.only_ipv4)
+        return msgspec.structs.replace(status, only_ipv4=self._watch.only_ipv4, waiting_links=self._waiting_links())
+
+    def _waiting_links(self) -> tuple[WaitingLink, ...]:
+        return (*self._reconciler.waiting, *self._pings.pings.waiting, *self._arbiter.waiting)

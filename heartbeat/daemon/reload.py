@@ -7,6 +7,7 @@ to the new configuration.
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -16,7 +17,7 @@ from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.cluster_wide_settings import settings_of
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
-from heartbeat.config.links import Ucast
+from heartbeat.config.links import Link, Ucast
 from heartbeat.config.reload_diff import compare_config, compare_keys
 from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.watchdog_feeder import load_reset_promise
@@ -33,14 +34,15 @@ from heartbeat.file_changes import (
     SealWith,
     SetTimes,
     TakeFiles,
+    WaitingLink,
 )
-from heartbeat.network.link_reconfiguration import LinkChanges, prepare, remaining
-from heartbeat.network.links import LinkError, UdpLink, address_of
-from heartbeat.network.pings import Pings
-from heartbeat.preflight_checks import CheckedFiles, check_files
+from heartbeat.network.links import LinkError, LinkUnavailable, UdpLink, group_links, locate, open_link
+from heartbeat.network.name_lookup import FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
+from heartbeat.preflight_checks import CheckedFiles, check_files, is_waiting
 from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories
+from ipc.text.config_file_errors import Severity
 from ipc.text.encodings import as_utf8
 from ipc.time_units import Milliseconds
 
@@ -57,34 +59,24 @@ class ActiveConfig:
     links: tuple[UdpLink, ...]
     only_ipv4: tuple[str, ...] = ()
     """The peers whose software version does not support IPv6."""
+    waiting: tuple[WaitingLink, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class PreparedReload:
-    """A validated configuration whose sockets are open, ready for the daemon to apply."""
+    """A validated configuration, ready for the daemon to apply."""
 
     config: HaConfig
     keys: AuthKeys
-    links: LinkChanges
-    pings: Pings | None
-    """The new pinger, or None if the ping addresses are unchanged."""
+    lookups: Lookups
     answer: FilesTaken
 
-    def discard(self) -> None:
-        """Close the sockets that were opened for the new configuration."""
-        self.links.undo()
-        if self.pings is not None:
-            self.pings.close()
 
-
-def prepare_reload(
-    take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair, open_pings: Callable[[HaConfig], Pings] | None
-) -> PreparedReload | FilesTaken:
-    """Prepare a reload of ha.cf and authkeys: apply any requested edit, validate the files and open new sockets.
+def prepare_reload(take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair) -> PreparedReload | FilesTaken:
+    """Prepare a reload of ha.cf and authkeys: apply any requested edit, validate the files and test new links.
 
     This may block. Return a PreparedReload for the daemon to switch to. After an error or a dry run, return the reply
-    for the client (FilesTaken) instead. `open_pings` opens the sockets for ping nodes, and is None on Corosync, which
-    has none.
+    for the client (FilesTaken) instead.
     """
     directory = running.directories.config
     try:
@@ -93,7 +85,8 @@ def prepare_reload(
         return FilesTaken(take.number, ok=False, problems=(f"{directory}: {error}",))
     except OSError as error:
         return FilesTaken(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
-    checked = check_files(running.directories, running.node, changed, running.only_ipv4)
+    unavailable = partial(_severity_if_unavailable, running, force=take.force)
+    checked = check_files(running.directories, running.node, changed, running.only_ipv4, unavailable)
     if checked.config is None or checked.keys is None:
         return FilesTaken(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:
@@ -101,21 +94,42 @@ def prepare_reload(
         return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
-        risks = tuple(_restart_risks(running, checked.config))
+        risks = tuple(_restart_risks(running, checked.config, checked.lookups))
         return replace(answer, keys_in_force=lock.show(running.keys), restart_risks=risks)
+    if take.change is None:  # a slow DNS server may have new addresses for links that work
+        in_use = (lookup for link, lookup in checked.lookups.items() if not is_waiting(link, running.waiting))
+        wait_for_all(in_use, FULL_WAIT_S)
     try:
-        links = prepare(running.links, checked.config.links, running.bind)
+        _test_new_links(running, checked.config, checked.lookups)
     except LinkError as error:
         return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {error}",))
     try:
         for name, data in changed.items():
             replace_file(directory / name, data)
     except OSError as error:
-        links.undo()
         return FilesTaken(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
     config = compare_config(running.config, checked.config, times=isinstance(take.change, SetTimes)).config
-    pings = None if open_pings is None or config.ping == running.config.ping else open_pings(config)
-    return PreparedReload(config, checked.keys, links, pings, answer)
+    return PreparedReload(config, checked.keys, checked.lookups, answer)
+
+
+def _severity_if_unavailable(running: ActiveConfig, link: Link, *, force: bool) -> Severity:
+    """Return how a reload reports a link whose interface or host name is missing.
+
+    A new line is rejected as a probable typing error. An existing line must not block other changes, such as a key
+    rotation. A waiting link has its own health finding.
+    """
+    if is_waiting(link, running.waiting):
+        return "info"
+    return "warning" if force or link in running.config.links else "error"
+
+
+def _test_new_links(running: ActiveConfig, file: HaConfig, lookups: Lookups) -> None:
+    """Raise LinkError if a link that was added to ha.cf cannot be opened."""
+    present = {link.plan.identity for link in running.links}
+    for plan in group_links(file.links, resolved(lookups)):
+        if plan.identity not in present and set(plan.lines).isdisjoint(running.config.links):
+            with suppress(LinkUnavailable):  # the link will wait
+                open_link(plan, locate(plan, running.bind), running.bind).close()
 
 
 def _answer(
@@ -141,7 +155,7 @@ def _answer(
     )
 
 
-def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
+def _restart_risks(running: ActiveConfig, file: HaConfig, lookups: Lookups) -> Iterator[str]:
     """Yield the problems that the new ha.cf would cause at the next restart: no working link to a peer, or no watchdog
     although fencing relies on one.
 
@@ -149,14 +163,16 @@ def _restart_risks(running: ActiveConfig, file: HaConfig) -> Iterator[str]:
     """
     since = Milliseconds(boot_clock() - running.config.deadtime)
     heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
-    with suppress(LinkError):  # `check_files` reports names that do not resolve
-        staying = remaining(running.links, file.links)
-        if lost := {name for _, name in heard} - {name for link, name in heard if link in staying}:
-            yield (
-                f"ha.cf on {running.node} has none of the links that currently connect that node to "
-                f"{', '.join(sorted(lost))}. Add the new links and run 'heartbeat reload' on all nodes "
-                "before you remove the old links"
-            )
+    known = resolved(lookups)
+    wanted = {plan.identity for plan in group_links(file.links, known)}
+    unresolved = lookups.keys() - known.keys()  # `check_files` reports these lines
+    staying = [link for link in running.links if link.plan.identity in wanted or unresolved & {*link.plan.lines}]
+    if lost := {name for _, name in heard} - {name for link, name in heard if link in staying}:
+        yield (
+            f"ha.cf on {running.node} has none of the links that currently connect that node to "
+            f"{', '.join(sorted(lost))}. Add the new links and run 'heartbeat reload' on all nodes "
+            "before you remove the old links"
+        )
     if file.watchdog is None and load_reset_promise(running.directories.run):
         yield (
             f"ha.cf on {running.node} has no watchdog, but the cluster relies on it to fence that node: "
@@ -202,7 +218,7 @@ def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, r
         case AddNode(node, addresses):
             text = with_node(text, node, addresses)
         case RemoveNode(node):
-            own = [(link.device, link.local) for link in running.links if link.directed]
+            own = [(link.plan.device, link.local) for link in running.links if link.directed]
             text = without_node(text, node, _addresses(change, running), own)
         case MoveAddress(old, new):
             text = with_moved_address(text, old, new)
@@ -234,11 +250,10 @@ def _addresses(change: RemoveNode, running: ActiveConfig) -> set[str]:
     heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
     found = {address for name, address in heard if name == change.node} | set(change.addresses)
     found -= {address for name, address in heard if name != change.node} | {link.local for link in running.links}
-    for link in running.config.links:
-        with suppress(LinkError):
-            if isinstance(link, Ucast) and address_of(link) in found:
-                found.add(link.address)
-    return found
+    lookups = start_lookups(running.config.links)
+    wait_for_all(lookups.values(), FULL_WAIT_S)
+    known = resolved(lookups)
+    return found | {link.address for link in known if isinstance(link, Ucast) and known[link] in found}
 
 
 def changed_keys(

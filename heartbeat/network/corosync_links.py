@@ -3,9 +3,10 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from heartbeat.file_changes import LinkNow, NarrowPath
+from heartbeat.file_changes import LinkNow, NarrowPath, WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import LinkStatus, Member
+from heartbeat.network.interfaces import is_local
 from heartbeat.network.links import LastHeard
 from heartbeat.network.tcp_streams import StreamHub
 from ipc.time_units import Milliseconds
@@ -71,6 +72,14 @@ class RingLinks:
     def status(self) -> list[LinkStatus]:
         """Return the status of each link, with the peers whose Corosync it reaches."""
         return [LinkStatus(link.name, self._reached(number)) for number, link in self.links.items()]
+
+    def waiting(self) -> tuple[WaitingLink, ...]:
+        """Return the links whose local address is missing."""
+        return tuple(
+            WaitingLink(link.name, f"this machine does not have the address {link.local}")
+            for number, link in self.links.items()
+            if not self._reached(number) and not is_local(link.local)
+        )
 
     def now(self) -> list[tuple[LinkNow, bool]]:
         """Return a snapshot of each link, and whether it uses IPv6."""

@@ -4,11 +4,12 @@ import contextlib
 import fcntl
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from ipaddress import IPv6Address
 from pathlib import Path
 
 from heartbeat.ip_addresses import OwnAddress, is_ipv6, is_link_local, parsed, without_zone, zone_of
+from heartbeat.network.netlink import master_of
 
 SocketAddress = tuple[str, int] | tuple[str, int, int, int]
 
@@ -53,6 +54,24 @@ def ipv6_addresses() -> list[OwnAddress]:
 def ipv4_address(device: str) -> str:
     """Return an interface's first IPv4 address, or an empty string."""
     return _ipv4(device, _SIOCGIFADDR)
+
+
+def addressed_interface(device: str, own: Collection[str]) -> str:
+    """Return the interface on which the IP traffic of `device` arrives: `device` itself, or its bridge or bond.
+
+    The address may also be on a VLAN of the bridge, or on an internal port of Open vSwitch. Such an interface is
+    recognised if it has one of the addresses in `own`.
+    """
+    top = device
+    with contextlib.suppress(OSError):
+        while master := master_of(socket.if_nametoindex(top)):
+            top = socket.if_indextoname(master)
+        if top != device:
+            holders = [name for _, name in socket.if_nameindex() if ipv4_address(name) in own]
+            holders += [each.device for each in ipv6_addresses() if each.address in own]
+            if top not in holders:
+                return next((name for name in holders if name not in (device, "lo")), top)
+    return top
 
 
 def broadcast_address(device: str) -> str:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 
 from heartbeat.ip_addresses import without_zone, zone_of
-from heartbeat.network.links import LastHeard, LinkError, Receive, UdpLink
+from heartbeat.network.links import LastHeard, LinkEnds, LinkPlan, Receive, UdpLink
 from heartbeat.network.socket_buffer_sizes import fit_buffers
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
@@ -14,16 +14,16 @@ class LinkManager:
     """Manages the open links and logs each change in their state once."""
 
     def __init__(
-        self, silent_after: Milliseconds, receive: Receive, note: Callable[[Note], None], renewed: Callable[[], None]
+        self, silent_after: Milliseconds, receive: Receive, note: Callable[[Note], None], closed: Callable[[], None]
     ) -> None:
         """Create the manager of the UDP links.
 
-        `receive` is called for each datagram, and `renewed` after links were reopened or closed.
+        `receive` is called for each datagram, and `closed` after links were closed.
         """
         self.silent_after = silent_after
         self._receive = receive
         self._note = note
-        self._renewed = renewed
+        self._closed = closed
         self.links: list[UdpLink] = []
         self.nodes: tuple[str, ...] = ()
         """The nodes listed in ha.cf."""
@@ -155,12 +155,11 @@ class LinkManager:
         return any(heard.address == without_zone(address) for link in links for heard in link.heard.values())
 
     def check_links(self, now: Milliseconds) -> None:
-        """Reopen links whose interface has changed, log silent peers, and close links that were removed from ha.cf.
+        """Log silent peers, and close links that were removed from ha.cf.
 
         Call this periodically. With redundant links, the failure of one would otherwise go unnoticed until it is
         needed.
         """
-        self._renew()
         for link in self.links:
             for peer, heard in link.heard.items():
                 hears = now - heard.at <= self.silent_after
@@ -194,7 +193,7 @@ class LinkManager:
         if gone:
             self.links = [link for link in self.links if link not in gone]
             self._hears = {key: hears for key, hears in self._hears.items() if key[0] in {x.name for x in self.links}}
-            self._renewed()
+            self._closed()
 
     def _log_reachability(self, link: UdpLink, peer: str, *, hears: bool) -> None:
         if self._hears.get((link.name, peer), False) == hears:
@@ -208,22 +207,16 @@ class LinkManager:
                 Note("warning", "link.silent", f"No longer receiving heartbeats from {peer} on {link.name}", fields)
             )
 
-    def _renew(self) -> None:
-        """Reopen the sockets of interfaces that were recreated or have a new address."""
-        renewed = False
-        for link in self.links:
-            if not link.is_stale():
-                continue
+    def update(self, link: UdpLink, plan: LinkPlan, ends: LinkEnds) -> None:
+        """Apply a link's current settings. Reopen it only if its interface or address changed. Raises LinkError."""
+        if (link.device, link.index, link.local) != (ends.device, ends.index, ends.local):
             self._stop_listening(link)
             try:
-                link.renew()
-                renewed = True
-                self._note(Note("notice", "link.renewed", f"Reopened the link {link.name}", {"link": link.name}))
-            except LinkError as error:
-                if link.name not in self._failing:
-                    self._failing.add(link.name)
-                    self._note(Note("warning", "link.lost", str(error), {"link": link.name}))
-            self._listen(link)
-        if renewed:
+                link.renew(plan, ends)
+            finally:
+                self._listen(link)
             self._fit_buffers()
-            self._renewed()
+            if link.local:
+                text = f"Reopened the link {link.name} on {link.device} with the address {link.local}"
+                self._note(Note("notice", "link.renewed", text, {"link": link.name}))
+        link.retarget(plan, ends.targets)

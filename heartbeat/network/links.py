@@ -4,11 +4,11 @@ import contextlib
 import errno
 import socket
 import struct
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
-from heartbeat.config.links import Bcast, Link, Mcast, Ucast
+from heartbeat.config.links import Bcast, Link, Mcast, Ucast, describe
 from heartbeat.file_changes import NarrowPath
 from heartbeat.ip_addresses import (
     best_local_ipv6_addresses,
@@ -19,6 +19,7 @@ from heartbeat.ip_addresses import (
     parsed,
 )
 from heartbeat.network.interfaces import (
+    addressed_interface,
     broadcast_address,
     ipv4_address,
     ipv6_addresses,
@@ -41,6 +42,19 @@ class LinkError(OSError):
     """A link in ha.cf cannot be used on this machine. The message names the link and the cause."""
 
 
+class LinkUnavailable(LinkError):
+    """A link's interface, address or host name is missing. It may appear later."""
+
+
+class LinkEnds(msgspec.Struct, frozen=True):
+    """The interface and the addresses that a link has to use at present. The fields are those of `UdpLink`."""
+
+    device: str
+    index: int
+    local: str
+    targets: tuple[tuple[str, int], ...]
+
+
 class LastHeard(msgspec.Struct):
     """The source address and time of a peer's last packet on a link."""
 
@@ -58,6 +72,22 @@ class LinkPlan(msgspec.Struct, frozen=True):
     """The resolved addresses of the `ucast` lines."""
 
     @property
+    def device(self) -> str:
+        """The interface that ha.cf names."""
+        return self.lines[0].device
+
+    @property
+    def name(self) -> str:
+        """The link's name, without its port."""
+        line = self.lines[0]
+        return f"{'ucast6' if self.is_ipv6 else 'ucast'} {line.device}" if isinstance(line, Ucast) else describe(line)
+
+    @property
+    def identity(self) -> tuple[str, int]:
+        """The values that determine whether a link in an edited ha.cf is the same link."""
+        return self.name, self.lines[0].port
+
+    @property
     def is_ipv6(self) -> bool:
         """Whether the link uses IPv6."""
         line = self.lines[0]
@@ -68,7 +98,7 @@ class LinkPlan(msgspec.Struct, frozen=True):
         """The link's socket address family."""
         return socket.AF_INET6 if self.is_ipv6 else socket.AF_INET
 
-    def ipv6_ends(self) -> list[str]:
+    def ipv6_ends(self, device: str) -> list[str]:
         """Return the local addresses that this IPv6 link can use as its source.
 
         A link-local address is preferred if it reaches all peers, because cluster resources such as virtual IPs never
@@ -79,7 +109,7 @@ class LinkPlan(msgspec.Struct, frozen=True):
             is_routed = line.ttl > 1 and not line.group.startswith("2:", 3)  # the fourth digit is the scope
         else:
             is_routed = not all(map(is_link_local, self.addresses))
-        return best_local_ipv6_addresses(ipv6_addresses(), line.device, self.addresses, is_routed=is_routed)
+        return best_local_ipv6_addresses(ipv6_addresses(), device, self.addresses, is_routed=is_routed)
 
 
 class UdpLink(msgspec.Struct, eq=False):
@@ -90,6 +120,7 @@ class UdpLink(msgspec.Struct, eq=False):
 
     name: str
     device: str
+    """The interface in use. It differs from that in ha.cf if that one has become a port of a bridge or bond."""
     port: int
     local: str
     """The local address, on which TCP streams are accepted. Empty if the device has no address."""
@@ -180,25 +211,23 @@ class UdpLink(msgspec.Struct, eq=False):
         """Return the paths on this link that drop large packets (MTU black holes), sorted by peer."""
         return tuple(self.narrow[name] for name in sorted(self.narrow))
 
-    def is_stale(self) -> bool:
-        """Return whether the link must be reopened because its interface was recreated or its address changed."""
-        try:
-            index = socket.if_nametoindex(self.device)
-        except OSError:
-            return False  # the interface is missing, so the link cannot be reopened yet
-        if index != self.index:
-            return True
-        if self.plan.is_ipv6:
-            ends = [] if _bound(self.plan, self.bind) else self.plan.ipv6_ends()
-            return bool(ends) and self.local not in ends
-        return not (self.local and is_local(self.local)) and bool(ipv4_address(self.device))
-
-    def renew(self) -> None:
+    def renew(self, plan: LinkPlan, ends: LinkEnds) -> None:
         """Replace the link's socket with a new one. If this raises LinkError, nothing has changed."""
-        new = _open(self.plan, self.bind)
+        new = open_link(plan, ends, self.bind)
         self.socket.close()
-        self.socket, self.index = new.socket, new.index
-        self.local, self.targets = new.local, new.targets
+        self.socket, self.device, self.index, self.local = new.socket, new.device, new.index, new.local
+
+    def retarget(self, plan: LinkPlan, targets: tuple[tuple[str, int], ...]) -> None:
+        """Apply new destinations and multicast options.
+
+        An address that was removed from ha.cf stays in use while a peer is still active at it. See
+        `heartbeat.network.link_manager`.
+        """
+        gone = {address for address, _ in self.targets} - {address for address, _ in targets}
+        self.guests |= {name: heard.address for name, heard in self.heard.items() if heard.address in gone}
+        if plan != self.plan and isinstance(line := plan.lines[0], Mcast):
+            set_multicast(self.socket, line.ttl, loop=line.loop)
+        self.plan, self.targets = plan, targets
 
     def close(self) -> None:
         """Close the socket."""
@@ -210,30 +239,27 @@ def open_links(links: tuple[Link, ...], bind: str | None) -> list[UdpLink]:
 
     If this raises LinkError, no link is left open.
     """
-    return open_planned(plan_links(links), bind)
-
-
-def open_planned(plans: Iterable[LinkPlan], bind: str | None, names: Iterable[str] = ()) -> list[UdpLink]:
-    """Open a socket for each link in `plans`, and give each link a unique name.
-
-    `names` holds the names that are already taken.
-    """
     opened: list[UdpLink] = []
     with contextlib.ExitStack() as undo:
-        for plan in plans:
-            opened.append(_open(plan, bind))
+        for plan in plan_links(links):
+            opened.append(open_link(plan, locate(plan, bind), bind))
             undo.callback(opened[-1].close)
-        _make_names_unique(opened, tuple(names))
+        make_names_unique(opened, ())
         undo.pop_all()
     return opened
 
 
 def plan_links(links: Sequence[Link]) -> list[LinkPlan]:
-    """Resolve host names and group ha.cf lines into links, with unicast links last. Raises LinkError."""
-    found = {link: address_of(link) for link in links if isinstance(link, Ucast)}
+    """Resolve host names and group ha.cf lines into links. This can block. Raises LinkError."""
+    return group_links(links, {link: address_of(link) for link in links if isinstance(link, Ucast)})
+
+
+def group_links(links: Sequence[Link], addresses: Mapping[Link, str]) -> list[LinkPlan]:
+    """Group ha.cf lines into links, with unicast links last. Omit the `ucast` lines that are not in `addresses`."""
+    found = {link: addresses[link] for link in links if isinstance(link, Ucast) and link in addresses}
     # Many machines resolve their own name to a loopback address, which is not their address on the link.
     vague = {link for link, address in found.items() if is_loopback(address) and _is_name_elsewhere(link)}
-    told = {(link.device, link.port) for link in found if link not in vague}
+    told = {(link.device, link.port) for link in links if isinstance(link, Ucast) and link not in vague}
     groups: dict[tuple[str, int, bool], dict[Link, str]] = {}
     for link, address in found.items():
         if link not in vague or (link.device, link.port) not in told:
@@ -246,17 +272,59 @@ def _is_name_elsewhere(link: Ucast) -> bool:
     return parsed(link.address) is None and link.device != "lo"
 
 
-def _open(plan: LinkPlan, bind: str | None) -> UdpLink:
-    match plan.lines[0]:
-        case Bcast() as link:
-            return _open_bcast(link, plan)
-        case Mcast() as link:
-            return _open_mcast(link, plan)
-        case Ucast(device=device, port=port):
-            return _open_ucast(device, port, plan, bind)
+def locate(plan: LinkPlan, bind: str | None, present: UdpLink | None = None) -> LinkEnds:
+    """Find the interface and addresses for a link. Raises LinkUnavailable.
+
+    If the link is already open as `present`, it keeps its local address for as long as that is suitable.
+    """
+    line, previous = plan.lines[0], present.local if present else ""
+    require_device(plan.device)
+    if plan.is_ipv6:
+        require_ipv6()
+    device = addressed_interface(plan.device, {*plan.addresses, previous} - {""})
+    index = require_device(device)
+    bound = _bound(plan, bind) if isinstance(line, Ucast) else ""
+    with _as_link_error(plan.name, line.port):
+        own = [address for address in plan.addresses if (address == bound if bound else is_local(address, device))]
+        kept = previous if present and present.index == index else ""
+        local = bound or (own[0] if own else _own_address(plan, device, kept))
+    match line:
+        case Bcast():
+            targets = [broadcast_address(device)]
+            if not targets[0]:
+                raise LinkUnavailable(
+                    f"the interface {device} has no broadcast address. Check that it is configured and up. For IPv6, "
+                    "use mcast or ucast"
+                )
+        case Mcast():
+            targets = [line.group]
+        case Ucast():
+            targets = [address for address in plan.addresses if address not in own]
+    return LinkEnds(device, index, local, tuple((address, line.port) for address in targets))
 
 
-def _make_names_unique(opened: list[UdpLink], taken: tuple[str, ...]) -> None:
+def open_link(plan: LinkPlan, ends: LinkEnds, bind: str | None) -> UdpLink:
+    """Open the socket of a link. Raises LinkError."""
+    line = plan.lines[0]
+    with _as_link_error(plan.name, line.port), contextlib.ExitStack() as undo:
+        sock = undo.enter_context(udp_socket(ends.device, plan.family))
+        match line:
+            case Bcast():
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+                sock.bind(("", line.port))
+            case Mcast():
+                _join_group(sock, line, ends.index)
+            case Ucast():
+                with contextlib.suppress(OSError):  # multicast packets belong to another link
+                    sock.setsockopt(*_MULTICAST_ALL[plan.family], 0)
+                place = _bound(plan, bind), line.port
+                sock.bind((*place, 0, ends.index) if plan.is_ipv6 else place)
+        undo.pop_all()
+    directed = isinstance(line, Ucast)
+    return UdpLink(plan.name, ends.device, line.port, ends.local, sock, ends.targets, directed, ends.index, plan, bind)
+
+
+def make_names_unique(opened: Sequence[UdpLink], taken: Iterable[str]) -> None:
     """Append the port number to link names that would otherwise be identical."""
     names = [*(name.partition(" port ")[0] for name in taken), *(link.name for link in opened)]
     for link in opened:
@@ -264,55 +332,17 @@ def _make_names_unique(opened: list[UdpLink], taken: tuple[str, ...]) -> None:
             link.name += f" port {link.port}"
 
 
-def check_links(links: tuple[Link, ...]) -> list[tuple[Link, str]]:
-    """Return each link that is unusable on this machine with the reason, such as a missing interface or
-    unknown host.
-    """
-    wrong: list[tuple[Link, str]] = []
-    for link in links:
-        try:
-            _require_device(link.device)
-            address = address_of(link) if isinstance(link, Ucast) else link.group if isinstance(link, Mcast) else ""
-            if is_ipv6(address):
-                _require_ipv6()
-        except LinkError as error:
-            wrong.append((link, str(error)))
-    return wrong
-
-
-def _open_bcast(link: Bcast, plan: LinkPlan) -> UdpLink:
-    index = _require_device(link.device)
-    address = broadcast_address(link.device)
-    if not address:
-        text = (
-            "the interface has no broadcast address. Check that it is configured and up. For IPv6, use mcast or ucast"
-        )
-        raise LinkError(f"bcast {link.device}: {text}")
-    with _as_link_error(f"bcast {link.device}", link.port):
-        sock = udp_socket(link.device)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-        sock.bind(("", link.port))
-    targets, local = ((address, link.port),), _own_address(plan)
-    return UdpLink(f"bcast {link.device}", link.device, link.port, local, sock, targets, False, index, plan)
-
-
-def _open_mcast(link: Mcast, plan: LinkPlan) -> UdpLink:
-    index = _require_device(link.device)
-    name = f"mcast {link.device} {link.group}"
-    group, interface = socket.inet_pton(plan.family, link.group), struct.pack("@i", index)
-    with _as_link_error(name, link.port):
-        sock = udp_socket(link.device, plan.family)
-        # Bind to the group address, so that other traffic to this port is not received.
-        if plan.is_ipv6:
-            sock.bind((link.group, link.port, 0, index))
-            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, group + interface)
-        else:
-            sock.bind((link.group, link.port))
-            sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group + bytes(4) + interface)
-        set_multicast_interface(sock, index)
-        set_multicast(sock, link.ttl, loop=link.loop)
-    targets = ((link.group, link.port),)
-    return UdpLink(name, link.device, link.port, _own_address(plan), sock, targets, False, index, plan)
+def _join_group(sock: socket.socket, link: Mcast, index: int) -> None:
+    group, interface = socket.inet_pton(sock.family, link.group), struct.pack("@i", index)
+    # Bind to the group address, so that other traffic to this port is not received.
+    if sock.family == socket.AF_INET6:
+        sock.bind((link.group, link.port, 0, index))
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, group + interface)
+    else:
+        sock.bind((link.group, link.port))
+        sock.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group + bytes(4) + interface)
+    set_multicast_interface(sock, index)
+    set_multicast(sock, link.ttl, loop=link.loop)
 
 
 def set_multicast_interface(sock: socket.socket, index: int) -> None:
@@ -333,33 +363,17 @@ def set_multicast(sock: socket.socket, hops: int, *, loop: bool) -> None:
         sock.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_LOOP, int(loop))
 
 
-def _open_ucast(device: str, port: int, plan: LinkPlan, bind: str | None) -> UdpLink:
-    index = _require_device(device)
-    name = f"{'ucast6' if plan.is_ipv6 else 'ucast'} {device}"
-    targets, local = ucast_ends(plan, bind)
-    with _as_link_error(name, port):
-        sock = udp_socket(device, plan.family)
-        with contextlib.suppress(OSError):  # multicast packets belong to another link
-            sock.setsockopt(*_MULTICAST_ALL[plan.family], 0)
-        sock.bind((_bound(plan, bind), port, 0, index) if plan.is_ipv6 else (_bound(plan, bind), port))
-    return UdpLink(name, device, port, local, sock, targets, True, index, plan, bind)
-
-
 def _bound(plan: LinkPlan, bind: str | None) -> str:
     """Return the `--bind` address if it has the link's address family, or an empty string."""
     return canonical_address(bind) if bind and is_ipv6(bind) == plan.is_ipv6 else ""
 
 
-def ucast_ends(plan: LinkPlan, bind: str | None) -> tuple[tuple[tuple[str, int], ...], str]:
-    """Return the destinations and the local address of a unicast link."""
-    device, port, bound = plan.lines[0].device, plan.lines[0].port, _bound(plan, bind)
-    own = [address for address in plan.addresses if (address == bound if bound else is_local(address, device))]
-    targets = tuple((address, port) for address in plan.addresses if address not in own)
-    return targets, bound or (own[0] if own else _own_address(plan))
-
-
-def _own_address(plan: LinkPlan) -> str:
-    return next(iter(plan.ipv6_ends()), "") if plan.is_ipv6 else ipv4_address(plan.lines[0].device)
+def _own_address(plan: LinkPlan, device: str, previous: str = "") -> str:
+    if plan.is_ipv6:
+        ends = plan.ipv6_ends(device)
+        return previous if previous in ends else next(iter(ends), "")
+    first = ipv4_address(device)
+    return previous if first and previous and is_local(previous) else first
 
 
 def own_ipv6_addresses(links: Sequence[Link]) -> dict[Link, str]:
@@ -367,7 +381,12 @@ def own_ipv6_addresses(links: Sequence[Link]) -> dict[Link, str]:
 
     Raises LinkError.
     """
-    return {line: _own_address(plan) for plan in plan_links(links) if plan.is_ipv6 for line in plan.lines}
+    return {
+        line: _own_address(plan, addressed_interface(plan.device, plan.addresses))
+        for plan in plan_links(links)
+        if plan.is_ipv6
+        for line in plan.lines
+    }
 
 
 def udp_socket(device: str, family: socket.AddressFamily = socket.AF_INET) -> socket.socket:
@@ -398,23 +417,28 @@ def _as_link_error(name: str, port: int) -> Iterator[None]:
             errno.EADDRINUSE: f"; another program uses UDP port {port}",
             errno.EADDRNOTAVAIL: "; the address is not configured on this machine",
         }.get(error.errno or 0, "")
-        raise LinkError(f"{name}: cannot be opened: {error.strerror}{way_out}") from error
+        kind = LinkUnavailable if error.errno in (errno.EADDRNOTAVAIL, errno.ENODEV) else LinkError
+        raise kind(f"{name}: cannot be opened: {error.strerror}{way_out}") from error
 
 
-def _require_device(device: str) -> int:
-    """Return the index of an interface. Raises LinkError if it does not exist."""
+def require_device(device: str) -> int:
+    """Return the index of an interface. Raises LinkUnavailable if it does not exist."""
     try:
         return socket.if_nametoindex(device)
     except OSError:
-        known = ", ".join(name for _, name in socket.if_nameindex())
-        raise LinkError(f"there is no network interface {device}; this machine has {known}") from None
+        with _as_link_error(device, 0):
+            known = ", ".join(name for _, name in socket.if_nameindex())
+        raise LinkUnavailable(f"there is no network interface {device}; this machine has {known}") from None
 
 
-def _require_ipv6() -> None:
+def require_ipv6() -> None:
+    """Raise LinkUnavailable if the kernel has no IPv6 support."""
     try:
         socket.socket(socket.AF_INET6, socket.SOCK_DGRAM).close()
     except OSError as error:
-        raise LinkError(f"this machine has no IPv6 ({error.strerror}); was it booted with ipv6.disable=1?") from None
+        raise LinkUnavailable(
+            f"this machine has no IPv6 ({error.strerror}); was it booted with ipv6.disable=1?"
+        ) from None
 
 
 def address_of(link: Ucast) -> str:
@@ -457,4 +481,4 @@ def _looked_up(name: str, families: Sequence[socket.AddressFamily]) -> Iterator[
             reasons.append(str(error.strerror if isinstance(error, OSError) else error))
     if len(reasons) == len(families):
         wanted = "an IPv6 address" if families == [socket.AF_INET6] else "an IPv4 or IPv6 address"
-        raise LinkError(f"the host name {name} does not resolve to {wanted} ({reasons[0]})")
+        raise LinkUnavailable(f"the host name {name} does not resolve to {wanted} ({reasons[0]})")

@@ -7,15 +7,19 @@ network, so they are not used as tiebreakers.
 import contextlib
 import socket
 from collections.abc import Callable
+from functools import partial
 
+from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6, on_device, zone_of
 from heartbeat.network.interfaces import family_of, is_local, own_address_to, socket_address
 from heartbeat.network.links import LinkError, resolve
+from heartbeat.network.name_lookup import NameLookup
 from ipc.log.record import Note
 from ipc.system.icmp_echo import EchoSocket
 from ipc.time_units import Milliseconds
 
 _REPLIES_AT_ONCE = 64
+_NO_ANSWER = "the lookup of the host name has not been answered yet"
 EVERY_MS_MAX = 1000
 _SENT_MAX = 64
 """The number of requests whose send time is kept. A reply to an older request is not used as a tiebreaker."""
@@ -52,25 +56,37 @@ class Pings:
         """The name in ha.cf of each address."""
         self._echoes: dict[tuple[socket.AddressFamily, str], EchoSocket] = {}
         """The sockets by family and zone, because routers on different interfaces often share a link-local address."""
-        for name in names:
-            self._open(name)
+        self._pending = {name: NameLookup(name, partial(resolve, name)) for name in names}
+        self._reasons: dict[str, str] = {}
+        self.open_pending()
 
     @property
     def sockets(self) -> list[socket.socket]:
         """The sockets on which replies arrive."""
         return [echo.socket for echo in self._echoes.values()]
 
-    def _open(self, name: str) -> None:
-        try:
-            address = resolve(name)
-            if _socket_key(address) not in self._echoes:
-                self._echoes[_socket_key(address)] = EchoSocket(family_of(address))
-        except LinkError as error:
-            self._note(Note("warning", "ping.unknown", f"Cannot ping {name}: {error}"))
-        except OSError as error:
-            self._note(Note("warning", "ping.unavailable", f"Cannot ping {name}: {error}"))
-        else:
-            self._names[address] = name
+    @property
+    def waiting(self) -> list[WaitingLink]:
+        """The ping targets that cannot be pinged yet."""
+        return [WaitingLink(f"ping {name}", self._reasons.get(name, _NO_ANSWER)) for name in self._pending]
+
+    def open_pending(self) -> None:
+        """Start pinging the targets whose names have been resolved since the last call. This can add sockets."""
+        for name, lookup in list(self._pending.items()):
+            if not lookup.wait(0):
+                continue
+            try:
+                address = lookup.address()
+                if _socket_key(address) not in self._echoes:
+                    self._echoes[_socket_key(address)] = EchoSocket(family_of(address))
+            except OSError as error:
+                if name not in self._reasons:
+                    event = "ping.unknown" if isinstance(error, LinkError) else "ping.unavailable"
+                    self._note(Note("warning", event, f"Cannot ping {name} yet: {error}"))
+                self._reasons[name] = str(error)
+            else:
+                self._names[address] = name
+                del self._pending[name]
 
     def send_requests(self, now: Milliseconds) -> None:
         """Ping each configured address, and log the addresses that have stopped replying."""
@@ -108,7 +124,12 @@ class Pings:
 
     @property
     def has_external_address(self) -> bool:
-        """Whether at least one ping address belongs to neither this node nor a known peer."""
+        """Whether at least one ping address belongs to neither this node nor a known peer.
+
+        A name counts as such an address until its first lookup ends, so that slow DNS does not disable the tiebreaker.
+        """
+        if self._pending.keys() - self._reasons.keys():
+            return True
         return any(not _is_own(address) and not self._is_peer(address) for address in self._names)
 
     def _is_external(self, address: str) -> bool:

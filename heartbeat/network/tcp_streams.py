@@ -38,6 +38,7 @@ CONNECT_EVERY_MS = 200
 """The pause between two attempts to connect to a peer on a link."""
 
 _PACKET_BYTES_MAX = 65_535
+_IP_FREEBIND = 15
 
 Give = Callable[[PeerLinkUp | PeerLinkDown | SegmentReceived], None]
 Refuse = Callable[[str, str], None]
@@ -101,21 +102,28 @@ class StreamHub:
         """Listen for TCP connections on the local addresses of `links`, and stop listening on all other addresses.
 
         Close connections on links that are no longer listed. Also close connections whose local address has
-        disappeared, because they would hang. Raises OSError.
+        disappeared or has moved to another interface, because they would hang. Raises OSError.
         """
         self._links = links
         for end in list(self._ends.values()):
-            if (end.udp is not None and end.udp not in links) or not self._is_local_address(end.own):
+            is_outdated = end.udp is not None and (end.udp not in links or end.udp.index != end.index)
+            if is_outdated or not self._is_local_address(end.own):
                 end.abort()
         async with self._opening:
             places = dict.fromkeys(self._listen_address(link, link.local) for link in self._links if link.local)
             for place in self._servers.keys() - places.keys():
                 self._servers.pop(place).close()
             loop = asyncio.get_running_loop()
+            failures = []
             for place in places:
                 if place not in self._servers:
-                    sock = socket.create_server(place, family=family_of(place[0]))
-                    self._servers[place] = await loop.create_server(self._accepted, sock=sock, backlog=16)
+                    try:
+                        sock = _listening_socket(place)
+                        self._servers[place] = await loop.create_server(self._accepted, sock=sock, backlog=16)
+                    except OSError as error:  # the other links must still get their listeners
+                        failures.append(error)
+            if failures:
+                raise failures[0]
 
     def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new keys. Close connections that use a removed key, since anyone with that key could read them."""
@@ -231,6 +239,7 @@ class StreamHub:
         end.number = self._numbers
         self._ends[end.number] = end
         if end.udp is not None:
+            end.index = end.udp.index
             self._newest[end.udp.name, peer.name] = end
         self._give(PeerLinkUp(peer, end.number))
         if end.udp is not None and peer.name in end.udp.narrow:
@@ -283,7 +292,7 @@ class StreamHub:
     async def _connect(self, link: StreamLink, name: str) -> None:
         heard = link.heard.get(name)
         handshake = self._handshake(name)
-        if heard is None or handshake is None:
+        if heard is None or handshake is None or not link.local:
             return
         loop = asyncio.get_running_loop()
         path = link.narrow.get(name)
@@ -317,6 +326,19 @@ class StreamHub:
         return next(iter(here if is_link_local(address) else here or heard), None)
 
 
+def _listening_socket(place: SocketAddress) -> socket.socket:
+    """Bind a TCP socket to an address, which need not be configured yet. Raises OSError."""
+    sock = socket.socket(family_of(place[0]), socket.SOCK_STREAM)
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.setsockopt(socket.IPPROTO_IP, _IP_FREEBIND, 1)
+        sock.bind(place)
+    except OSError as error:
+        sock.close()
+        raise OSError(error.errno, f"cannot listen on TCP {with_port(*place[:2])}: {error.strerror}") from None
+    return sock
+
+
 class StreamEnd(asyncio.Protocol):
     """One TCP connection to a peer, which performs the handshake and then carries authenticated segments."""
 
@@ -326,6 +348,8 @@ class StreamEnd(asyncio.Protocol):
         self.peer: Member | None = None
         self.number = 0
         self.udp = udp
+        self.index = 0
+        """The index of the link's interface when the connection was established."""
         self.packet_max: int | None = None
         """The connection's maximum packet size. None for an incoming connection, whose size the peer controls."""
         self._hub = hub

@@ -53,6 +53,8 @@ class QuorumState:
         self._fencing = True
         self._arbiter_told = True
         self._one_sided = False
+        self._has_link = True
+        self._linked_since = Milliseconds(0)
         self.result = self._core.result(self._began_at, self._began_at)
         """The current quorum state."""
 
@@ -218,6 +220,14 @@ class QuorumState:
         """Record whether ha.cf has a usable ping address."""
         self._ping_node.configured = pings
 
+    def set_reach(self, now: Milliseconds, *, has_link: bool, pings: bool) -> list[Effect]:
+        """Record whether a link is open and a ping address is usable. initdead counts from when a link opens."""
+        if has_link and not self._has_link:
+            self._linked_since = now
+        self._has_link = has_link
+        self.set_pings_configured(pings)
+        return [] if self._view is None else self.reevaluate(now)
+
     def address_answered(self, asked_at: Milliseconds, now: Milliseconds) -> list[Effect]:
         """Record a reply to the ping that was sent at `asked_at`."""
         self._ping_node.answered(asked_at)
@@ -328,6 +338,9 @@ class QuorumState:
         heard_at = self._detector.last_heard_of(self._core.absent_voters())
         return self._began_at if heard_at is None else max(self._began_at, heard_at)
 
+    def _reached_since(self, now: Milliseconds) -> Milliseconds:
+        return max(self._linked_since, self._ping_node.reached_since(now))
+
     def _evaluate(self, now: Milliseconds) -> Quorum:
         silent_since = self._silent_since()
         vote = self._vote.state()
@@ -341,7 +354,8 @@ class QuorumState:
             fencing=self._fencing,
             survivor_reaches=decided or self._ping_node.allows_survivor(silent_since, now),
             starter_reaches=decided or self._ping_node.allows_lone_start(now),
-            reached_since=Milliseconds(0) if decided else self._ping_node.reached_since(now),
+            reached_since=Milliseconds(0) if decided else self._reached_since(now),
+            has_link=self._has_link,
         )
         return self._core.result(silent_since, now, known)
 
@@ -367,7 +381,7 @@ class QuorumState:
     def _wait_alone(self, now: Milliseconds) -> list[Effect]:
         if not self._core.may_become_alone(self.result):
             return []
-        since = max(self._silent_since(), self._ping_node.reached_since(now))
+        since = max(self._silent_since(), self._reached_since(now))
         at = self._core.alone_at(Milliseconds(since))
         return [SetTimer(ALONE_TIMER, at)] if at > now else []
 

@@ -157,6 +157,8 @@ class QuorumCore:
                 return ""
             self._partners.discard(other)  # the peer may have continued, so treat this node as starting alone
         if known.vote != "given":
+            if not known.has_link:
+                return f"no cluster link is available on this node, so {other} may be running; {way_out}"
             if self._waits_for_all:
                 return _waits_for([other])
             if self._contested and not self._complete:

@@ -4,15 +4,18 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import Callable
+from functools import partial
 
 import msgspec
 
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.links import ArbiterAddress
 from heartbeat.crypto.datagram_auth import DatagramOpener, DatagramRefused
+from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6, with_port, without_zone
 from heartbeat.network.interfaces import family_of, socket_address
-from heartbeat.network.links import LinkError, resolve
+from heartbeat.network.links import resolve
+from heartbeat.network.name_lookup import NameLookup
 from heartbeat.tiebreak.messages import ArbiterAnswer
 from ipc.log.record import Note
 from ipc.transport.safe_decoding import msgpack_decoder
@@ -34,28 +37,43 @@ class ArbiterLink:
         note: Callable[[Note], None],
         refused: Callable[[str, str], None],
     ) -> None:
-        """Open a UDP socket for requests to the arbiter at `place`.
+        """Prepare requests to the arbiter at `place`. The socket is opened once the address is known.
 
         If `place` is None, no arbiter is configured and nothing is sent.
         """
         self._opener = DatagramOpener(keys)
         self._refused = refused
         self._socket: socket.socket | None = None
-        if place is None:
-            return
-        self._name = place.name
-        try:
-            self._address, self._port = resolve(place.address), place.port
-            self._socket = socket.socket(family_of(self._address), socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
-            self._socket.bind(socket_address(bind, 0) if bind and is_ipv6(bind) == is_ipv6(self._address) else ("", 0))
-        except (LinkError, OSError) as error:
-            note(Note("error", "arbiter.unreachable", f"Cannot use the arbiter {place.name}: {error}"))
-            self.close()
+        self._bind, self._note = bind, note
+        self._lookup: NameLookup | None = None
+        self._has_warned = False
+        self.waiting: tuple[WaitingLink, ...] = ()
+        """The arbiter, if no request can be sent to it yet."""
+        if place is not None:
+            self._name, self._port = place.name, place.port
+            self._lookup = NameLookup(place.address, partial(resolve, place.address))
 
     def begin(self, give: Callable[[ArbiterAnswer], None]) -> None:
         """Start passing the arbiter's replies to `give`."""
         self._give = give
-        if self._socket is not None:
+        self._open()
+
+    def _open(self) -> None:
+        if self._lookup is None or self._socket is not None:
+            return
+        bind, is_answered = self._bind, self._lookup.wait(0)
+        try:
+            self._address = self._lookup.address()
+            self._socket = socket.socket(family_of(self._address), socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+            self._socket.bind(socket_address(bind, 0) if bind and is_ipv6(bind) == is_ipv6(self._address) else ("", 0))
+        except OSError as error:
+            self.waiting = (WaitingLink(f"arbiter {self._name}", str(error)),)
+            if is_answered and not self._has_warned:
+                self._has_warned = True
+                self._note(Note("error", "arbiter.unreachable", f"Cannot use the arbiter {self._name} yet: {error}"))
+            self.close()
+        else:
+            self.waiting = ()
             asyncio.get_running_loop().add_reader(self._socket.fileno(), self._receive)
 
     def set_keys(self, keys: AuthKeys) -> None:
@@ -64,6 +82,7 @@ class ArbiterLink:
 
     def send(self, question: bytes | None) -> None:
         """Send an authenticated request. A send error is treated like a lost packet."""
+        self._open()
         if self._socket is not None and question is not None:
             with contextlib.suppress(OSError):
                 self._socket.sendto(question, socket_address(self._address, self._port))
@@ -89,7 +108,6 @@ class ArbiterLink:
     def close(self) -> None:
         """Close the socket."""
         if self._socket is not None:
-            with contextlib.suppress(RuntimeError):  # no event loop is running yet
-                asyncio.get_running_loop().remove_reader(self._socket.fileno())
+            asyncio.get_running_loop().remove_reader(self._socket.fileno())
             self._socket.close()
             self._socket = None

@@ -42,7 +42,9 @@ class Evidence(msgspec.Struct, frozen=True):
     starter_reaches: bool = True
     """Whether a ping address currently replies. Also true if none is configured."""
     reached_since: Milliseconds = Milliseconds(0)
-    """The time since which a ping address has been continuously reachable."""
+    """The time since which a link has been open and a ping address has been continuously reachable."""
+    has_link: bool = True
+    """Whether a link is open. Without one, the silence of the peer proves nothing."""
 
 
 NOTHING = Evidence()

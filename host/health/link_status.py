@@ -28,6 +28,10 @@ def rings(status: Status) -> list[Ring]:
         if not kind.startswith("ping"):  # The name of a Corosync link has an address instead of an interface.
             heard.setdefault(device, set()).update(link.peers_heard)
             known[device] = {name: address for name, address in link.addresses if address} | known.get(device, {})
+    for waiting in status.waiting_links:
+        if waiting.device:
+            heard.setdefault(waiting.device, set())
+            known.setdefault(waiting.device, {})
     addresses = {each.device: each.address for each in reversed(list(interfaces()))}  # the first address wins
     return [
         Ring(addresses.get(device, device), [name for name in others if name not in peers], known[device])

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from crmd.messages import NodeFiles
 from heartbeat.config.cluster_wide_settings import STARTUP_ONLY, differences
 from heartbeat.config.key_compatibility import key_conflicts
-from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
+from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from host.health import corosync_consistency
 from host.joining.join_checks import CLOCKS_MS_MAX
@@ -65,7 +65,8 @@ def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> l
         Aspect("all nodes have the same node list and keys", (*node_findings, *_keys(members))),
         *(_corosync_aspects(rings, {member.node for member in members}) if rings else ()),
         Aspect(
-            "all nodes can reach each other on every link", (*_links(now), *_mtu_black_holes(now), *_without_ipv6(now))
+            "all nodes can reach each other on every link",
+            (*_waiting_links(now), *_links(now), *_mtu_black_holes(now), *_without_ipv6(now)),
         ),
         Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
         Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
@@ -196,11 +197,14 @@ def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
     in_use = {link.address for told in now.values() for link in told.all_links}
     named = {node: {address for link in told.all_links for address in link.named} for node, told in now.items()}
     for node, told in now.items():
-        for address in (link.address for link in told.all_links if link.named):
+        for address in (link.address for link in told.all_links if link.named and link.address):
             lacking = [
                 other
                 for other, known in named.items()
-                if other != node and address not in known and is_ipv6(address) in map(is_ipv6, known)
+                if other != node
+                and not now[other].waiting_links
+                and address not in known
+                and is_ipv6(address) in map(is_ipv6, known)
             ]
             if lacking:
                 text = f"the address {address} of {node} is missing from ha.cf on {', '.join(lacking)}"
@@ -224,10 +228,12 @@ def unused_addresses(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[
     """Return, for each node, the `ucast` addresses in its ha.cf that no node uses.
 
     The node `gone` is treated as already removed. The result is empty if this cannot be determined, because a node is
-    offline or uses an address that ha.cf lacks.
+    offline, has an unavailable link, or uses an address that ha.cf lacks.
     """
     now = {node: told for node, told in now.items() if node != gone}
     if any(name not in (*now, gone) for told in now.values() for name in told.nodes) or any(_addresses(now)):
+        return {}
+    if any(told.waiting_links for told in now.values()):
         return {}
     own = {link.address for told in now.values() for link in told.all_links}
     all_tell = all(told.ipv6_links is not None for told in now.values())
@@ -265,6 +271,14 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
             _AUTHKEYS,
         )
         yield Finding.of(WRONG, "machines.keys-differ", text, remedy=advice)
+
+
+def _waiting_links(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    for node, told in now.items():
+        for link in told.waiting_links:
+            text, facts = f"{node} cannot use {link.name}", {"id": link.name}
+            advice = advise(f"Restore the interface, address or host name on {node}. The node retries automatically")
+            yield Finding.of(WRONG, "machines.link-waiting", text, link.reason, remedy=advice, node=node, facts=facts)
 
 
 def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
@@ -306,7 +320,7 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
                 yield Finding.of(WRONG, "machines.link-no-tcp", text, remedy=advice, node=node, facts={"id": link.name})
 
 
-def _shared_name(link: LinkNow, told: NodeNow) -> str:
+def _shared_name(link: LinkNow | WaitingLink, told: NodeNow) -> str:
     """Return a name for a link that is the same on all nodes.
 
     A Corosync link's name includes the local address, which is removed here.
@@ -315,9 +329,20 @@ def _shared_name(link: LinkNow, told: NodeNow) -> str:
 
 
 def _others_on(link: LinkNow, node: str, now: dict[str, NodeNow]) -> list[str]:
-    """Return the peers from which a node should receive heartbeats on a link."""
+    """Return the peers from which a node should receive heartbeats on a link.
+
+    A node on which the link is unavailable is left out, because that has its own finding.
+    """
+    shared = _shared_name(link, now[node])
+    waiting = {name for name, told in now.items() for each in told.waiting_links if _shared_name(each, told) == shared}
+    if node in waiting:
+        return []
     is_for_all = link in now[node].links
-    return [name for name, told in now.items() if name != node and (is_for_all or told.ipv6_links is not None)]
+    return [
+        name
+        for name, told in now.items()
+        if name not in (node, *waiting) and (is_for_all or told.ipv6_links is not None)
+    ]
 
 
 def _mtu_black_holes(now: dict[str, NodeNow]) -> Iterator[Finding]:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 
 from cib.document import Document
 from crmd.client import ClientError
+from heartbeat.systemd_unit import UNIT, query_unit
 from host.health.assessment import A_FILE, about_divergences, all_findings
 from host.health.checks_on_nodes import NotPrivileged, run_live_checks
+from manage import controller_connection
 from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import leftovers
-from manage.cib_backend import Backend
+from manage.cib_backend import Backend, BackendError
 from manage.configuration.predicted_actions import inactive_reasons_of
 from manage.configuration.verify import verify_cib
 from manage.status.background_health_results import expire_report, read_report
@@ -30,7 +33,12 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
     For a privileged user, the nodes are queried now. Other users get the results of the DC's last background check.
     Raises BackendError.
     """
-    data, status = read_state(backend)
+    try:
+        data, status = read_state(backend)
+    except BackendError as error:
+        if backend.live and not controller_connection.is_remote():
+            error.details = (*error.details, *_blocking_units())
+        raise
     live = [A_FILE]
     if backend.live:
         try:
@@ -39,6 +47,18 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
         except NotPrivileged:
             live = read_report(backend.client())
     return status, assess(backend, status, data, live)
+
+
+def _blocking_units() -> list[str]:
+    """Describe the systemd units that keep the local node from starting. The node cannot record these reasons."""
+    if query_unit().active in ("", "active"):
+        return []
+    words = {"failed": "has failed", "activating": "is still starting"}
+    return [
+        f"  {unit} {words[state]}: run 'systemctl status {shlex.quote(unit)}' for details"
+        for unit in ("sbd.service", "corosync.service", UNIT)
+        if (state := query_unit(unit).active) in words
+    ]
 
 
 def read_state(backend: Backend) -> tuple[bytes, ClusterStatus]:

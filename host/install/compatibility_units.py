@@ -96,6 +96,14 @@ _ON_COROSYNC = f"""\
 Requires=corosync.service
 After=corosync.service sbd.service
 """
+_NETWORK_WAIT = f"{COROSYNC}.d/pacekeeper-network.conf"
+_WAITS_FOR_NETWORK = f"""\
+{_OURS}# Corosync would fail permanently if a host name or its address became available late.
+[Service]
+ExecStartPre=-{{waiting}}
+NotifyAccess=exec
+"""
+_ONLY_ON_COROSYNC = (ON_COROSYNC, _NETWORK_WAIT)
 _FILES = {
     PACEMAKER: _PACEMAKER,
     COROSYNC: _COROSYNC,
@@ -103,6 +111,7 @@ _FILES = {
     f"{COROSYNC}.d/zz-pacekeeper.conf": _RESET_COMMANDS + _OF_COROSYNC,
     "heartbeat.service.d/pacemaker.conf": _FOLLOWED,
     ON_COROSYNC: _ON_COROSYNC,
+    _NETWORK_WAIT: _WAITS_FOR_NETWORK,
 }
 
 
@@ -118,8 +127,10 @@ def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
         _systemctl(root, "disable", *enabled)
         make_directory(noted.parent, 0o750)
         noted.write_text(" ".join(enabled), encoding="utf-8")
-    unwanted = [name for name in _FILES if name.startswith(COROSYNC)] if keeps_corosync else [ON_COROSYNC]
+    replacing = [name for name in _FILES if name.startswith(COROSYNC) and name not in _ONLY_ON_COROSYNC]
+    unwanted = replacing if keeps_corosync else _ONLY_ON_COROSYNC
     values = {
+        "waiting": f"{interpreter()} -I -m {entry_points.COROSYNC_NETWORK_WAIT}",
         "following": f"{interpreter()} -I -m {entry_points.UNIT_STOP_HOOK}",
         "names": PACEMAKER if keeps_corosync else " ".join(NAMES),
     }

@@ -5,6 +5,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from ipc.files.start_problem import start_problem
 from ipc.transport.framing import MAX_FRAME_BYTES, READ_BYTES, FrameReader, encode_frame
 
 _FIRST_SOCKET = "heartbeat.socket"
@@ -25,7 +26,7 @@ class DaemonUnreachable(Unreachable):
         elif path.name != _FIRST_SOCKET and _is_listening(path.with_name(_FIRST_SOCKET)):
             advice = "the node is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
         else:
-            advice = "is it started? ('heartbeat start')"
+            advice = start_problem(path.parent) or "is it started? ('heartbeat start')"
         super().__init__(f"cannot reach the cluster on this node ({path}: {reason}); {advice}")
         self.path = path
 

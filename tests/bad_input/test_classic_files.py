@@ -85,11 +85,10 @@ def test_stonith_lines_without_haresources_give_a_warning(
         ("ucast lo nosuch.invalid", "ucast lo nosuch.invalid: the host name nosuch.invalid does not resolve"),
     ],
 )
-def test_missing_local_prerequisite_is_reported_with_its_line(
-    node: Installation, refused_start: Start, line: str, expected: str
-) -> None:
+def test_missing_local_prerequisite_is_reported_with_its_line(node, capsys, line, expected):
     path = node.put("ha.cf", f"{HA_CF}# here\n{line}\n")
-    assert f"{path}:5: error: {expected}" in refused_start()
+    assert node.heartbeat("check") == command.NOT_CONFIGURED
+    assert f"{path}:5: error: {expected}" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -34,10 +34,11 @@ SHELLS = {
         "config.cluster_stack", "config.ha_cf", "corosync.config_files", "corosync.connection_threads",
         "corosync.last_words", "corosync.library_bindings", "corosync.runtime_config", "corosync.service_control",
         "crypto.key_wrapping", "daemon", "last_words", "lock_file", "network.interfaces", "network.link_manager",
-        "network.link_reconfiguration", "network.link_sender", "network.links", "network.mtu_probes",
+        "network.link_reconciler", "network.link_sender", "network.links", "network.mtu_probes",
         "network.periodic_pings", "network.pings", "network.socket_buffer_sizes", "network.stack_mismatch_detection",
         "network.tcp_streams", "preflight_checks", "realtime_scheduling", "supervision.child_processes", "systemd_unit",
-        "tiebreak.arbiter_daemon", "tiebreak.arbiter_link", "environment_file",
+        "tiebreak.arbiter_daemon", "tiebreak.arbiter_link", "environment_file", "corosync.network_wait",
+        "network.name_lookup", "network.netlink",
     },
     "lrmd": {
         "__main__", "agent_environment", "agent_finder", "agent_log_errors", "agent_path", "agent_processes",

@@ -149,11 +149,18 @@ def test_errors_in_all_three_files_are_reported_and_prevent_the_start(here: Inst
         ("ucast lo no.such.host.invalid", "the host name no.such.host.invalid does not resolve to an IPv4 or IPv6"),
     ],
 )
-def test_missing_prerequisites_are_reported_before_the_start(here: Installation, line: str, expected: str) -> None:
+def test_missing_prerequisites_fail_the_check_but_not_the_start(here: Installation, line: str, expected: str) -> None:
     here.put("ha.cf", HA_CF + line + "\n")
-    done = here.run("start")
+    done = here.run("check")
     assert done.returncode == 6
     assert expected in done.stderr
+    try:
+        done = here.run("start")
+        assert done.returncode == 0
+        assert f"warning: {line}: " in done.stderr
+        assert f"waiting for {line}: " in here.run("status").stdout
+    finally:
+        _kill_all(here.base)
 
 
 def test_python_without_pidfd_support_is_reported(monkeypatch, capsys) -> None:

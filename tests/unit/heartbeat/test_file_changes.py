@@ -110,9 +110,7 @@ def test_dry_run_reports_the_effect_of_a_change(tmp_path: Path, change: FileChan
     (tmp_path / "authkeys").write_text("auth 1\n1 sha1 secret\n")
     (tmp_path / "authkeys").chmod(0o600)
     running = ActiveConfig("n1", None, directories, config(text), keys(b"auth 1\n1 sha1 secret"), ())
-    told = prepare_reload(
-        TakeFiles(7, change, trial=True), running, WrappingKeyPair(), lambda _: pytest.fail("nothing is opened")
-    )
+    told = prepare_reload(TakeFiles(7, change, trial=True), running, WrappingKeyPair())
     assert isinstance(told, FilesTaken)
     assert (told.number, told.ok, told.changes, told.problems) == (7, True, changes, ())
     assert (tmp_path / "ha.cf").read_text() == text

@@ -79,15 +79,19 @@ def test_invalid_address_is_rejected_with_its_line_number(line: str, expected: s
     assert f"expected {expected}" in said
 
 
-@pytest.mark.parametrize(
-    "line", ["ucast6 eth0", "ucast6 eth0 10.0.0.2", "mcast6 eth0 225.0.0.1 694 1 0", "mcast6", "ucast6 absent0 fd00::2"]
-)
+@pytest.mark.parametrize("line", ["ucast6 eth0", "ucast6 eth0 10.0.0.2", "mcast6 eth0 225.0.0.1 694 1 0", "mcast6"])
 def test_previously_ignored_lines_do_not_prevent_a_start_with_another_link(tmp_path: Path, line: str) -> None:
     found = checked(tmp_path, f"ucast lo 127.0.0.1\n{line}\n")
     assert found.config is not None
     assert found.config.links == (Ucast("lo", "127.0.0.1"),)
     assert [": warning: " in said and "the line is ignored" in said for said in found.lines] == [True]
     assert checked(tmp_path, f"{line}\n").config is None
+
+
+def test_previously_ignored_line_with_a_missing_interface_is_only_a_warning(tmp_path: Path) -> None:
+    found = checked(tmp_path, "ucast lo 127.0.0.1\nucast6 absent0 fd00::2\n")
+    assert (found.severities, len(found.config.links)) == (("warning",), 2)
+    assert checked(tmp_path, "ucast6 absent0 fd00::2\n").config is None
 
 
 def test_ping_address_zone_may_differ_between_nodes() -> None:

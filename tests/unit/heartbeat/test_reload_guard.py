@@ -50,7 +50,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
         place = base_daemon.LocalNode("n1", directories, None, is_machine=False)
         daemon = HeartbeatDaemon(place, files.config, files.keys, DurableState(), log)
         layer = SimpleNamespace(view=SimpleNamespace(names=members), quorum=SimpleNamespace(quorate=True))
-        vars(daemon).update(_layer=layer, _apply_config=lambda ready, _: applied.append(ready.discard()))
+        vars(daemon).update(_layer=layer, _apply_config=lambda ready, _: applied.append(ready))
         write_files(path, new, more)
         return await daemon.reload(TakeFiles(force=force))
 
@@ -97,9 +97,9 @@ def test_a_trial_reports_the_link_and_watchdog_that_a_restart_would_lose(tmp_pat
     (plan,) = plan_links(files.config.links)
     link = SimpleNamespace(plan=plan, heard={"n2": LastHeard("127.0.0.2", boot_clock())})
     running = ActiveConfig("n1", None, directories, files.config, files.keys, (link,))
-    assert prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks == ()
+    assert prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair()).restart_risks == ()
     (tmp_path / "ha.cf").write_text("node n1 n2\nucast lo 127.0.0.1\n")
-    links, watchdog = prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair(), None).restart_risks
+    links, watchdog = prepare_reload(TakeFiles(trial=True), running, WrappingKeyPair()).restart_risks
     assert "none of the links that currently connect that node to n2" in links
     assert "has no watchdog" in watchdog
 

@@ -60,7 +60,7 @@ def test_corosync_stack_keeps_the_corosync_unit(root: Path) -> None:
     assert compatibility_units.keep_corosync(root)
     assert compatibility_units.installed_units(root) == ("pacemaker.service",)
     assert own.read_text() == before["etc/systemd/system/corosync.service"]
-    assert not own.with_name("corosync.service.d").exists()
+    assert [each.name for each in own.with_name("corosync.service.d").iterdir()] == ["pacekeeper-network.conf"]
     of_node = "".join(text for name, text in state(root).items() if "heartbeat.service.d" in name)
     assert "Requires=corosync.service" in of_node
     assert "Upholds=pacemaker.service\n" in of_node, "nothing brings a Corosync back that has died"
