@@ -68,7 +68,7 @@ from cib.replication.events import (
 )
 from cib.replication.pending_writes import PendingWrite, PendingWrites
 from cib.replication.replica_state import ReplicaSettings, ReplicaState
-from cib.replication.version_history import HistoryPoint, Stamp
+from cib.replication.version_history import CommitMark, HistoryPoint, Stamp
 from cib.replication.write_sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
 from ipc import exit_codes
 from ipc.log.record import Note
@@ -118,12 +118,14 @@ class Replica:
         validator: Validator | None = None,
         *,
         kept: bool = True,
+        commit_mark: CommitMark | None = None,
     ) -> None:
         """Create this node's CIB replica from `document` and its version history, `point`.
 
         Set `kept` if both are already on this node's disk.
         """
         self._settings = settings
+        self.commit_mark = commit_mark
         self._need_delay = ResendDelay(settings.resend_ms)
         parts = ConfigurationParts(document)
         # Fill the caches now, so that a large configuration does not delay the first event.
@@ -167,6 +169,11 @@ class Replica:
     def in_step(self) -> bool:
         """Whether the document is synchronised with the DC's."""
         return self._in_step
+
+    @property
+    def is_majority_without_a_voter(self) -> bool:
+        """Whether the DC's partition has a majority, but not every voter stores its changes."""
+        return self._role.majority and not set(self._role.votes) <= set(self._role.members)
 
     def write_conditions(self, assumed: RoleChanged) -> WriteConditions:
         """Return a copy of the CIB and the replica state, against which a dry run can test writes.

@@ -2,6 +2,7 @@
 
 - `cib.xml`: the configuration in Pacemaker's format. It may be edited while the cluster is stopped.
 - `cib.history`: the record of its version history.
+- `cib.committed`: the newest version that was committed while a voter was absent.
 - `cib-N.raw`: archived versions. The newest has the same content as cib.xml.
 - `kept-N.xml`, `kept-N.json`: conflicting copies, and the reason for each.
 - `cib.journal`: acknowledged changes that the other files do not have yet (see `cib.disk.journal`).
@@ -41,8 +42,8 @@ from cib.disk.startup_recovery import (
 from cib.document import Document, pretty_printed
 from cib.errors import UNWRITABLE_STATE_WARNING, CibError
 from cib.operations import Validator
-from cib.replication.events import Persist, Persisted, PersistFailed, StoreEffect, StoreEvent
-from cib.replication.version_history import HistoryPoint
+from cib.replication.events import Persist, Persisted, PersistFailed, SaveCommitMark, StoreEffect, StoreEvent
+from cib.replication.version_history import CommitMark, HistoryPoint
 from cib.tree.xml import new_element
 from cib.typed_views.empty_cib import empty_document
 from cib.values.version import VERSION_ATTRIBUTES
@@ -51,6 +52,7 @@ from ipc.transport.safe_decoding import from_json
 
 DOCUMENT = "cib.xml"
 RECORD = "cib.history"
+COMMIT_MARK = "cib.committed"
 ARCHIVES_MAX = 100
 """The number of archived versions to keep, as in Pacemaker."""
 CONFLICTING_COPIES_MAX = 50
@@ -244,10 +246,22 @@ class Store:
     def _execute(self, effect: StoreEffect, journal: bool) -> Persisted | None:
         if isinstance(effect, Persist):
             return self._persist(effect, journal)
+        if isinstance(effect, SaveCommitMark):
+            with suppress(OSError):  # The next write of the CIB reports a faulty disk.
+                self._replace(COMMIT_MARK, msgspec.json.encode(effect.mark) + b"\n")
+                self._files.sync()
+            return None
         self._save_conflicting_copy(
             DivergentDocument(effect.document, effect.reason, str(effect.point.version)), effect.point.digest
         )
         return None
+
+    def commit_mark(self) -> CommitMark | None:
+        """Return the stored commit mark, or None if it is missing or unreadable."""
+        try:
+            return from_json(self._files.read(COMMIT_MARK) or b"", CommitMark)
+        except (OSError, msgspec.MsgspecError):
+            return None
 
     def divergences(self) -> tuple[KeptCib, ...]:
         """List the CIBs that were saved because they conflicted with the cluster's CIB, newest first.

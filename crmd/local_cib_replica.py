@@ -25,6 +25,7 @@ from cib.replication.events import (
     MessageFrom,
     Persist,
     RoleChanged,
+    SaveCommitMark,
     SendTo,
     StoreEvent,
     Withdraw,
@@ -32,7 +33,7 @@ from cib.replication.events import (
 )
 from cib.replication.events import Effect as ReplicaEffect
 from cib.replication.events import Event as ReplicaEvent
-from cib.replication.version_history import HistoryPoint
+from cib.replication.version_history import CommitMark, HistoryPoint
 from cib.replication.write_sequencer import COMMIT_TIMER
 from cib.requests import Request
 from crmd.dc.outbox import Purpose
@@ -188,6 +189,12 @@ class LocalReplica:
         """Replace the local CIB with the one that was chosen during the join."""
         self._dispatch(Adopt(document, point, settled), now)
 
+    def save_commit_mark(self, mark: CommitMark | None) -> None:
+        """Store a commit mark if it is new and describes the current configuration."""
+        if mark is not None and mark != self._replica.commit_mark and mark.digest == self.point.digest:
+            self._replica.commit_mark = mark
+            self._outbox.put(SaveCommitMark(mark))
+
     def peer(self, sender: str, message: ReplicaMessage, now: Milliseconds) -> None:
         """Pass a message from another member's replica to the local one."""
         self._dispatch(MessageFrom(sender, message), now)
@@ -247,6 +254,8 @@ class LocalReplica:
                     document = self._replica.document
                     if document.version.configuration == configuration:
                         heard.append(NodesCommitted(voters(document)))
+                        if self._replica.is_majority_without_a_voter:
+                            self.save_commit_mark(CommitMark(configuration, self.point.digest))
                 case SetTimer(name) if name == COMMIT_TIMER:
                     self._commit_due = True
                 case SetTimer() | CancelTimer() | Note():

@@ -463,6 +463,7 @@ class LocalMember:
             case StartStateSettled():
                 self._settle_start_state()
             case DcStatus():
+                self.local_replica.save_commit_mark(message.commit_mark)
                 if self.follower.dc_status(sender, message, now) and self.follower.is_recorded:
                     self.was_recorded()
             case PrivateChanged():

@@ -14,7 +14,7 @@ import msgspec
 
 from cib.configuration import MachineAddress
 from cib.replica_messages import ReplicaMessage, Settled
-from cib.replication.version_history import HistoryPoint
+from cib.replication.version_history import CommitMark, HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Deaf, Member
@@ -212,6 +212,7 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     """The node's PCMK_node_start_state, until a DC has replied with `StartStateSettled`."""
     action_limit: int | None = None
     """The node's PCMK_node_action_limit."""
+    commit_mark: CommitMark | None = None
 
 
 class StartStateSettled(msgspec.Struct, frozen=True, tag=True):
@@ -268,6 +269,7 @@ class DcStatus(msgspec.Struct, frozen=True, tag=True):
     """The capabilities that all members support."""
     topics: tuple[Topic, ...] = ()
     """The topic of each entry of `advice`. Empty if the DC runs an older version."""
+    commit_mark: CommitMark | None = None
 
 
 class VotersCommitted(msgspec.Struct, frozen=True, tag=True):

@@ -9,7 +9,7 @@ import msgspec
 from cib.patches.patch import Patch
 from cib.replica_messages import Outcome, ReplicaMessage, Settled
 from cib.replication.background_validation import BackgroundResult, BackgroundWork
-from cib.replication.version_history import HistoryPoint
+from cib.replication.version_history import CommitMark, HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
 from ipc.log.record import Note
@@ -151,6 +151,12 @@ class Diverged(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
+class SaveCommitMark(msgspec.Struct, frozen=True, tag=True):
+    """Asks the I/O layer to store the newest commit mark. Nothing waits for this write."""
+
+    mark: CommitMark
+
+
 class WriteDone(msgspec.Struct, frozen=True, tag=True):
     """Asks the I/O layer to send the result of a CIB write to the client that requested the write."""
 
@@ -218,4 +224,4 @@ Effect = (
     | Note
 )
 
-StoreEffect = Persist | Diverged
+StoreEffect = Persist | Diverged | SaveCommitMark

@@ -81,6 +81,26 @@ class HistoryPoint(msgspec.Struct, frozen=True):
         return self.recent[-2].digest if len(self.recent) > 1 else ""
 
 
+class CommitMark(msgspec.Struct, frozen=True):
+    """A configuration version that a majority stored while a voter was absent.
+
+    Every later majority has this version, unless one of its disks was restored from a snapshot.
+    """
+
+    version: ConfigurationVersion
+    digest: str
+
+
+def restores_commit(point: HistoryPoint, mark: CommitMark | None, chosen: HistoryPoint) -> bool:
+    """Return whether `point` has all changes of `chosen`, and also the committed version `mark` that `chosen` lacks."""
+    return (
+        mark is not None
+        and mark.version > chosen.version.configuration
+        and any((entry.version, entry.digest) == (mark.version, mark.digest) for entry in point.recent)
+        and _contains(point, chosen)
+    )
+
+
 class Relation(Enum):
     """The relationship between two CIB histories."""
 

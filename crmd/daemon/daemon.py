@@ -28,7 +28,7 @@ from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica, ReplicaSettings
 from cib.replication.background_validation import Examine, PatchCopy, ReadDocument, TryOut
-from cib.replication.events import Diverged, Persist
+from cib.replication.events import Diverged, Persist, SaveCommitMark
 from cib.requests import Request
 from cib.schema import separate_validator, validate
 from cib.store import Store, reason_of
@@ -345,7 +345,7 @@ class ControllerDaemon:
                 self._executor.send(replace(hello, client=PROCESS))
             case ToExecutor(message):
                 self._executor.send(message)
-            case Persist() | Diverged():
+            case Persist() | Diverged() | SaveCommitMark():
                 self._persistence.put(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
                 self._validation.put(effect)
@@ -619,7 +619,9 @@ def _make_core(place: ControllerContext, welcome: Welcome, last_transition: int)
     cib_settings = ReplicaSettings(
         welcome.node, incarnation=now, configuration_max=limits.configuration, document_max=limits.document
     )
-    replica = Replica(cib_settings, store.document, store.point, validate, kept=store.is_kept)
+    replica = Replica(
+        cib_settings, store.document, store.point, validate, kept=store.is_kept, commit_mark=store.commit_mark()
+    )
     settings = ControllerSettings(
         node=welcome.node,
         incarnation=now,

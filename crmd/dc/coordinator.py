@@ -14,14 +14,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cib.replication.version_history import Relation, choose, relation
 from cib.values.version import CibVersion
 from crmd.dc.abort_reasons import Due
 from crmd.dc.action_execution import Execution
 from crmd.dc.client_requests import DcClients
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join, JoinMember, JoinPhase
-from crmd.dc.newest_cib_selection import chosen_member
+from crmd.dc.newest_cib_selection import chosen_member, outranks
 from crmd.dc.node_states import NodeRegister
 from crmd.dc.outbox import (
     ActionWritten,
@@ -209,12 +208,12 @@ class Coordinator:
         changes. Choosing again is then safe, because a DC without a majority has not acknowledged any write.
 
         A CIB that was chosen among a majority contains every acknowledged change. It is marked with this DC's term of
-        office, which makes it newer than the CIB of any late member.
+        office, which makes it newer than the CIB of any late member. The exception is a majority that included a
+        restored disk.
         """
-        if not self._agreed or request.term != self.term:
-            return False
-        own = self._cib.point()
-        return choose([own, request.point]) == 1 and relation(own, request.point) is not Relation.SAME
+        return (
+            self._agreed and request.term == self.term and outranks(request, self._cib.point(), self._cib.commit_mark())
+        )
 
     def outranking_round(self, request: JoinRequest) -> int | None:
         """Check whether a joining node's executor would reject this DC's requests because the DC's election round is
@@ -804,7 +803,7 @@ class Coordinator:
         The check waits behind the queued events, which may include the results. The next beat replaces a check that is
         still waiting, so a DC with a backlog spends no time on it.
         """
-        self._outbox.send("", self._status(state, advice, self._cib.wall))
+        self._outbox.send("", replace(self._status(state, advice, self._cib.wall), commit_mark=self._cib.commit_mark()))
         self._beat(now)
         if self.execution.busy:
             self._outbox.timer(PENDING_TIMER, now)
@@ -821,7 +820,7 @@ class Coordinator:
         status = self._status(state, advice, 0)
         if status != self._published:
             self._published = status
-            self._outbox.send("", status)
+            self._outbox.send("", replace(status, commit_mark=self._cib.commit_mark()))
 
     def _status(self, state: State, advice: Notices, wall: int) -> DcStatus:
         shared = self.join.shared_abilities()

@@ -254,6 +254,7 @@ class Follower:
             self._connections.names(),
             self.start_state,
             self.action_limit,
+            self._cib.commit_mark(),
         )
 
     def _is_held(self) -> bool:

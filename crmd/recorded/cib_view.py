@@ -28,7 +28,7 @@ from cib.configuration import (
 from cib.document import Document
 from cib.editing.merge import incremented
 from cib.property_requests import add_node, add_remote_node, delete_node_attribute, set_node_attribute, set_property
-from cib.replication.version_history import HistoryPoint
+from cib.replication.version_history import CommitMark, HistoryPoint
 from cib.requests import Request
 from cib.tree.xml import serialise
 from cib.typed_views.status_view import (
@@ -73,6 +73,10 @@ class HasDocument(Protocol):
     @property
     def point(self) -> HistoryPoint:
         """The current version and recent version history of the CIB."""
+
+    @property
+    def commit_mark(self) -> CommitMark | None:
+        """The newest version that is known to have been committed while a voter was absent."""
 
 
 class NodeRow(msgspec.Struct, frozen=True):
@@ -125,6 +129,10 @@ class CibView:
     def point(self) -> HistoryPoint:
         """Return the current version and recent version history of the local CIB."""
         return self._replica.point
+
+    def commit_mark(self) -> CommitMark | None:
+        """Return the newest version that is known to have been committed while a voter was absent."""
+        return self._replica.commit_mark
 
     def options(self) -> ClusterOptions:
         """Return the cluster options in effect. The result is cached until `crm_config` or a rule's result changes."""

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.replica import Replica, ReplicaSettings
-from cib.replication.version_history import HistoryPoint, start
+from cib.replication.version_history import CommitMark, HistoryPoint, start
 from heartbeat.events import DurableState
 from lrmd.events import NoteOperation, SavedHead, SavedResource, UnfinishedOperation
 
@@ -34,6 +34,7 @@ class Disk:
     run: SimulatedRunDirectory = field(default_factory=SimulatedRunDirectory)
     cib: tuple[bytes, HistoryPoint | None] = (b"", None)
     """cib.xml and its sidecar, as synced."""
+    commit_mark: CommitMark | None = None
     full: bool = False
     """Whether the controller's writes fail."""
     state_file_fails: bool = False
@@ -58,7 +59,7 @@ class Disk:
             # Half of the controllers run each request on a copy in the background. The others only validate the result
             # there.
             settings = replace(settings, apart_from=0, try_from=0 if incarnation % 2 else settings.try_from)
-        return Replica(settings, document, point, kept=self.cib[1] is not None)
+        return Replica(settings, document, point, kept=self.cib[1] is not None, commit_mark=self.commit_mark)
 
     def has_in_cib(self, name: str) -> bool:
         """Return whether the synced cib.xml contains an element with this id."""

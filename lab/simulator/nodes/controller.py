@@ -16,7 +16,7 @@ from cib.replication.background_validation import (
     TryOut,
     run_background_work,
 )
-from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
+from cib.replication.events import Diverged, Persist, Persisted, PersistFailed, SaveCommitMark
 from cib.typed_views.status_view import resource_history
 from crmd.controller import Controller
 from crmd.events import (
@@ -264,7 +264,7 @@ class ControllerProcess(SimulatedProcess):
             case CloseLink(link):
                 if link in self.links:
                     self.links.pop(link).close(self)
-            case Persist() | Diverged():
+            case Persist() | Diverged() | SaveCommitMark():
                 self._store(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
                 self._work_apart(effect)
@@ -333,6 +333,10 @@ class ControllerProcess(SimulatedProcess):
     # -- store -----------------------------------------------------------------------------------------------------
 
     def _store(self, action: StoreEffect) -> None:
+        if isinstance(action, SaveCommitMark):
+            if not self.machine.disk.full:
+                self.machine.disk.commit_mark = action.mark
+            return
         if isinstance(action, Diverged):
             self.world.reached["divergences kept"] += 1
             self.world.trace(str(self), f"keeps a diverged CIB: {action.reason}")
