@@ -115,6 +115,7 @@ from heartbeat.messages import (
     QuorumChanged,
     SelfResets,
     SettingsChanged,
+    StillHere,
     StopRequested,
     Transmit,
     ViewInstalled,
@@ -211,6 +212,13 @@ class Controller:
     def counts_on_watchdogs(self) -> bool:
         """Whether the local CIB enables watchdog fencing, in which lost nodes are assumed to reset themselves."""
         return self.fencing and self._member.cib.options().watchdog_timeout_ms != 0
+
+    def keepalive(self) -> StillHere:
+        """Return the periodic message to the heartbeat daemon."""
+        cib, membership = self._member.cib, self._member.membership
+        absent = sorted({*cib.voters, *membership.generations}.difference(membership.names))
+        down = tuple(name for name in absent if name in membership.left or cib.is_recorded_down(name))
+        return StillHere(self.fencing, self.counts_on_watchdogs, self.dc, down)
 
     @property
     def timers(self) -> tuple[SetTimer, ...]:

@@ -9,6 +9,7 @@ Subpackages, from the lowest layer to the highest:
 - supervision: starting, restarting and stopping the node's other daemons
 - config: ha.cf, authkeys and corosync.conf
 - crypto: authentication and encryption of datagrams and streams
+- identity: admission of new incarnations, which may come from a copied or restored disk
 - views: failure detection and agreement on the membership
 - tiebreak: the arbiter and ping nodes of two-node clusters
 - quorum: vote counting and watchdog self-fencing

@@ -10,7 +10,6 @@ with startup_imports(__name__):
     import asyncio
     import os
     import sys
-    import time
     from collections.abc import Callable
     from pathlib import Path
     from typing import Any
@@ -48,7 +47,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     release_large_blocks_eagerly()
     try:
         lock = take_lock(directories.run / "heartbeat.lock")
-        saved = read_state(directories.state, first_generation=int(time.time()))
+        saved = read_state(directories.state)
     except (OSError, StateUnreadable) as error:
         return _fail(str(error))
     if lock is None:

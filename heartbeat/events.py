@@ -22,7 +22,7 @@ from heartbeat.messages import (
     StopWaits,
     Transmit,
 )
-from heartbeat.packets import Packet
+from heartbeat.packets import Machine, Origin, Packet
 from heartbeat.protocol_timeouts import Timing
 from heartbeat.session.messages import (
     CloseLink,
@@ -54,8 +54,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 class DurableState(msgspec.Struct, frozen=True):
     """The heartbeat daemon's state that must survive a power failure.
 
-    Each write replaces it completely. `generation` counts restarts. On a node without a state file it starts at the
-    current Unix time, so that peers do not mistake a reinstalled node's packets for old ones.
+    Each write replaces it completely.
     """
 
     generation: int = 0
@@ -69,6 +68,8 @@ class DurableState(msgspec.Struct, frozen=True):
 
     A node that finds this set at startup was probably fenced by the peer.
     """
+    machine: Machine = Machine()
+    """The hardware on which the node last ran with the cluster's consent."""
 
 
 # events: the shell -> the node
@@ -90,6 +91,9 @@ class Booted(msgspec.Struct, frozen=True, tag=True):
     """The timeout of an armed watchdog that is certain to reset the machine, or 0."""
     fail_fast: bool = False
     """Whether the node panics when its controller or executor crashes."""
+    origin: Origin | None = None
+    wall_seconds: int = 0
+    """The Unix time. The new generation exceeds it, and so exceeds any that was used before the disk was restored."""
 
 
 class DatagramReceived(msgspec.Struct, frozen=True, tag=True):

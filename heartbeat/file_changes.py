@@ -186,6 +186,10 @@ class RefusedSender(msgspec.Struct, frozen=True):
 
     address: str
     reason: str
+    node: str = ""
+    """The sender's node name, if the sender has the right key but is not admitted."""
+    verdict: str = ""
+    """The `heartbeat.packets.Verdict` on such a sender."""
 
 
 class Death(msgspec.Struct, frozen=True):

@@ -304,6 +304,8 @@ class StillHere(msgspec.Struct, frozen=True, tag=True):
     """Whether watchdog fencing is enabled (fencing-watchdog-timeout)."""
     dc: str = ""
     """The name of the DC, or an empty string if none is known."""
+    down: tuple[str, ...] = ()
+    """The absent nodes that the CIB records as fenced or cleanly stopped."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):

@@ -10,6 +10,8 @@ from typing import Generic, TypeVar
 
 from heartbeat.events import Booted, DurableState, LayerEffect, PromiseReset, RebootNode
 from heartbeat.file_changes import WatchdogNow
+from heartbeat.identity.admission import Admission
+from heartbeat.identity.local_identity import LocalIdentity, Reaction
 from heartbeat.messages import (
     ClusterSettings,
     LinkStatus,
@@ -21,12 +23,14 @@ from heartbeat.messages import (
     SelfReset,
     SelfResets,
     Status,
+    StillHere,
     StopReady,
     View,
     ViewInstalled,
     ViewLost,
     Welcome,
 )
+from heartbeat.packets import Denial
 from heartbeat.quorum.watchdog_fencing import VOTERS_MIN, PeerPromises, ResetPromise
 from heartbeat.supervision.events import (
     Begin,
@@ -98,6 +102,9 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._peers_changed = False
         self._dc = ""
         self._has_written = False
+        self._admission = Admission()
+        self._identity = LocalIdentity(None, saved.machine)
+        self._generation_floor = 0
 
     # methods that each cluster stack implements
 
@@ -139,6 +146,14 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @abstractmethod
     def _announce_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         """Tell the peers that this node is leaving the cluster cleanly, and then make the daemon exit."""
+
+    @abstractmethod
+    def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Leave the view, begin a new incarnation, and log `reason` under the name `event`."""
+
+    @abstractmethod
+    def _stand_back(self, denial: Denial, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Stay out of the cluster while a peer objects to this process."""
 
     # state that the I/O shell reads
 
@@ -210,6 +225,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the node's status for `heartbeat status`."""
+        denied = [("admission", f"denied: {self._identity.objection}")] if self._identity.objection else []
         return Status(
             node=self._name,
             pid=pid,
@@ -218,7 +234,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             view=self.view,
             quorum=self.quorum,
             links=links,
-            processes=(*self._supervisor.processes, *self._engine_status(now)),
+            processes=(*self._supervisor.processes, *self._engine_status(now), *denied),
             dc=self._dc,
             node_ids=self._settings.node_ids,
             deadtime_ms=self._settings.deadtime_ms,
@@ -254,12 +270,54 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def _boot(self, booted: Booted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         self._predecessor_alive = booted.predecessor_alive
         self._promise.armed(booted.watchdog_ms)
+        self._identity = LocalIdentity(booted.origin, self._promises.asked.machine)
+        self._generation_floor = booted.wall_seconds
         return [*self._begin_incarnation(), *self._supervise(Begin(booted.fail_fast), now)]
 
     def _begin_incarnation(self) -> list[LayerEffect | EngineEffect]:
         self._lifecycle = Lifecycle.BEGINNING
         self._voted_before = self._promises.asked.voted
-        return [self._promises.allocate_generation()]
+        machine = None if self._identity.has_moved else self._identity.machine
+        return [self._promises.allocate_generation(self._generation_floor, machine)]
+
+    @property
+    def _is_ready(self) -> bool:
+        """Whether this node may be a member."""
+        return self._supervisor.ready and (self.view is not None or not self._identity.objection)
+
+    def _on_denial(
+        self, peer: str, denial: Denial, sequence: int, hold_ms: int, now: Milliseconds
+    ) -> list[LayerEffect | EngineEffect]:
+        """Handle a peer's refusal to admit this incarnation, whose latest heartbeat has the number `sequence`."""
+        if self._lifecycle is not Lifecycle.LIVING:
+            return []
+        reason = f"{peer} knows a later state of this node, which was probably restored from a snapshot or backup"
+        before = self._identity.objection
+        match self._identity.denied(peer, denial, self._me, sequence, Milliseconds(now + hold_ms)):
+            case Reaction.IGNORE:
+                return []
+            case Reaction.RESET:
+                return self._reset(reason)
+            case Reaction.RENEW:
+                self._generation_floor = denial.newest[0]
+                return self._rejoin("node.restored", reason, now)
+            case Reaction.WAIT:
+                text = f"{peer} does not admit this machine to the cluster: {denial.reason}"
+                note = Note("notice" if denial.verdict == "wait" else "error", "node.denied", text, {"peer": peer})
+                return [*([note] if self._identity.objection != before else []), *self._stand_back(denial, now)]
+
+    def _confirm_identity(self) -> list[LayerEffect]:
+        """Accept new hardware as this node's own once the node has peers or quorum."""
+        if not self._identity.has_moved or self.view is None or not (len(self.view.members) > 1 or self.quorum.quorate):
+            return []
+        self._identity.has_moved = False
+        return [self._promises.save_machine(self._identity.machine)]
+
+    def _on_keepalive(self, message: StillHere) -> None:
+        self._promise.wanted, self._dc = message.self_resets, message.dc
+        members = self.view.names if self.view is not None and message.down else ()
+        down = tuple(name for name in message.down if name not in members)
+        self._admission.set_cluster_state(down, fencing=message.fencing)
 
     def _on_child_started(
         self, event: ChildAttached | ProcessStarted, now: Milliseconds
@@ -391,7 +449,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._peers_changed = True
         self._departed.installed(view, left, lost, detected_at)
         self._peer_promises.left(left)
-        return [*self._draining.installed(view)]
+        return [*self._draining.installed(view), *self._admission.installed(view)]
 
     def _notify_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         """Send a new cluster membership to the executor (lrmd) first, and then to the controller.
@@ -419,6 +477,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if self._lifecycle is Lifecycle.OVER:
             return []
         effects = self._settle_promise(now) if self._lifecycle is Lifecycle.LIVING else []
+        effects += self._confirm_identity()
         effects += self._notify_peer_states()
         draining = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
         if draining != self._draining_reported:

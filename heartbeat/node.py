@@ -23,6 +23,7 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
+from heartbeat.identity.admission import Applicant, Rejection, reject_duplicate
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -43,7 +44,19 @@ from heartbeat.messages import (
     ViewInstalled,
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
-from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
+from heartbeat.packets import (
+    UNDERSTANDS_ECHO,
+    UNDERSTANDS_LAST_WORDS,
+    Denial,
+    Denied,
+    Echo,
+    Heartbeat,
+    LastWord,
+    NodeStatus,
+    Packet,
+    SizePacket,
+    view_id,
+)
 from heartbeat.protocol_timeouts import FEW_PEERS, Timing
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.quorum.state import QuorumState
@@ -124,6 +137,55 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._goodbyes_left = 0
         self._noted: set[Member | str] = set()
         self._strangers = IncompatiblePeers()
+        self._admission.quiet_ms, self._admission.deadtime_ms = timing.quiet_ms, timing.deadtime_ms
+
+    # admission
+
+    def screen(self, packet: Packet | SizePacket | Echo, address: str, now: Milliseconds) -> Rejection | None:
+        """Return the reason to drop an authenticated packet from `address`, or None if its sender is admitted.
+
+        The I/O shell calls this first, so that a copy of a peer cannot take over that peer's addresses and streams.
+        `Denied` packets bypass it, because two nodes can deny each other.
+        """
+        sender = packet.sender
+        if isinstance(packet, Heartbeat):
+            applicant = Applicant(sender, packet.origin, packet.sequence, address, packet.is_goodbye)
+            if sender.name != self._name:
+                return self._admission.screen(applicant, now, me=self._me, hears=packet.hears)
+            if sender > self._me and self.view is not None and packet.view is None and not self._identity.is_in_doubt:
+                return reject_duplicate(applicant, str(Applicant(self._me, self._identity.origin)))
+            return None
+        if isinstance(packet, LastWord) and sender.name != self._name:
+            return self._admission.screen(Applicant(sender, None, address=address, has_ended=True), now)
+        return None if self._admission.holder_of(sender.name) == sender else Rejection()
+
+    def may_connect_to(self, peer: Member) -> bool:
+        """Return whether to open a stream to a peer. A possible copy waits until the peer has admitted it."""
+        return not self._identity.is_in_doubt or self._is_heard_by(peer.name)
+
+    def _is_heard_by(self, name: str) -> bool:
+        return name in self._detector.heard and self._me in self._detector.reachable_set(name)
+
+    def _on_denied(self, packet: Denied, now: Milliseconds) -> list[Effect]:
+        is_admitted = self.view is not None and any(map(self._is_heard_by, self.view.names))
+        if is_admitted and packet.denial.verdict not in ("outdated", "superseded"):
+            return []  # an outsider cannot overrule the members that have admitted this incarnation
+        sequence = self._announcer.sequence
+        return self._on_denial(packet.sender.name, packet.denial, sequence, self._timing.deadtime_ms, now)
+
+    def _stand_back(self, denial: Denial, now: Milliseconds) -> list[Effect]:
+        if self.view is not None and denial.verdict == "duplicate":
+            return self._end_incarnation(denial.reason, now)
+        return self._readiness_changed(now)
+
+    def _review_objections(self, now: Milliseconds) -> list[Effect]:
+        """Let this node join once every peer that denied its admission has admitted it or has gone silent."""
+        if not self._identity.objection:
+            return []
+        self._identity.expire(now)
+        for name in filter(self._is_heard_by, self._detector.heard):
+            self._identity.withdraw(name)
+        return self._readiness_changed(now) if self._is_ready and self._lifecycle is Lifecycle.LIVING else []
 
     # state that the I/O shell reads
 
@@ -191,7 +253,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         """
         if self._lifecycle is Lifecycle.OVER:
             return []
-        return [*self._dispatch(event, now), *self._notify_changes(now), *self._announce(now)]
+        effects = [*self._dispatch(event, now), *self._review_objections(now)]
+        return [*effects, *self._notify_changes(now), *self._announce(now)]
 
     def _dispatch(self, event: Event, now: Milliseconds) -> list[Effect]:
         match event:
@@ -201,6 +264,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 return self._timer(name, now)
             case PeerLinkUp(peer, link) if self._lifecycle is Lifecycle.BEGINNING:
                 return [CloseLink(peer, link, "this node is rejoining the cluster")]
+            case PeerLinkUp(peer, link) if self._admission.holder_of(peer.name) not in (None, peer):
+                return [CloseLink(peer, link, "the peer has not been admitted")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
                 return self._run_session(event, now)
             case Booted():
@@ -271,10 +336,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._detector = Detector(self._timing.deadtime_ms, self._timing.warntime_ms)
         self._membership = Membership(me, self._timing, self._promises, self._detector, self._voted_before)
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
-        effects += self._quorum_state.start_incarnation(me, self._detector, now)
+        effects += self._quorum_state.start_incarnation(me, self._detector, now, has_moved=self._identity.has_moved)
         effects += self._run_session(LifeChanged(me), now)  # closes the previous incarnation's connections
         self._session = Session(me, self._message_max)
-        began = self._membership.begin(self._quorum_state.nodes, self._supervisor.ready, now)
+        began = self._membership.begin(self._quorum_state.nodes, self._is_ready, now)
         return [*effects, *self._membership_effects(began, now)]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[Effect]:
@@ -286,18 +351,20 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         reason = f"this node was paused for {duration_ms} ms"
         if self._promise.broken_by(duration_ms):
             return self._reset(f"{reason}, and so was its watchdog")
-        effects: list[Effect] = []
-        if self.view is not None:
-            effects += self._out_of_view(reason, now)
-        effects.append(
-            Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
-        )
+        note = Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
+        return self._end_incarnation(reason, now, note)
+
+    def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[Effect]:
+        return self._end_incarnation(reason, now, Note("warning", event, f"{reason}; rejoining the cluster"))
+
+    def _end_incarnation(self, reason: str, now: Milliseconds, *notes: Note) -> list[Effect]:
+        effects = [*(self._out_of_view(reason, now) if self.view is not None else ()), *notes]
         self._membership.leave(now)  # discard the effects, because the old incarnation must not send
         self._quorum_state.end_incarnation()
         return [*effects, *self._begin_incarnation()]
 
     def _readiness_changed(self, now: Milliseconds) -> list[Effect]:
-        return self._membership_effects(self._membership.set_ready(self._supervisor.ready, now), now)
+        return self._membership_effects(self._membership.set_ready(self._is_ready, now), now)
 
     def _announce_leave(self, now: Milliseconds) -> list[Effect]:
         withdrawal = self._membership_effects(self._membership.leave(now), now)
@@ -339,6 +406,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             arbiter=self._quorum_state.stance,
             reaches=self._quorum_state.reaches(now),
             quorate=self.quorum.quorate,
+            origin=self._identity.origin,
         )
         beat = self._announcer.next_heartbeat(self._advertised_state(), aside, now)
         self._promise.sent(self._announcer.sequence, now)
@@ -368,7 +436,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             view_size=0 if view is None else len(view.members),
             installed=self._membership.installed,
             hears=self._detector.hears,
-            ready=self._supervisor.ready,
+            ready=self._is_ready,
             controller=self._supervisor.controller,
             resets_after_ms=self._promise.advertised_ms,
         )
@@ -378,6 +446,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _datagram(self, packet: Packet, now: Milliseconds) -> list[Effect]:
         if self._lifecycle is Lifecycle.BEGINNING:
             return []
+        if isinstance(packet, Denied):
+            return self._on_denied(packet, now)
         if packet.sender.name == self._name:
             return self._on_own_name(packet.sender)
         if isinstance(packet, Heartbeat):
@@ -395,7 +465,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if sender.generation <= self._me.generation or sender in self._noted:
             return []
         self._noted.add(sender)
-        text = f"another node is also named {self._name}; give each node a unique host name and list it in ha.cf"
+        text = f"another node is also named {self._name}; run 'crm cluster health' to identify both machines"
         return [Note("error", "node.same_name", text, {"generation": sender.generation})]
 
     def _on_heartbeat(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
@@ -503,6 +573,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _retime(self, timing: Timing, now: Milliseconds) -> list[Effect]:
         self._timing = self._announcer.timing = timing
         self._membership.retime(timing)
+        self._admission.quiet_ms, self._admission.deadtime_ms = timing.quiet_ms, timing.deadtime_ms
         self._settings = replace(self._settings, deadtime_ms=timing.deadtime_ms)
         effects: list[Effect] = [ToController(SettingsChanged(self._settings))]
         if self._lifecycle is Lifecycle.LIVING:
@@ -526,7 +597,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case StopReady() | StopWaits() | StillHere():
                 changed: list[Effect] = []
                 if isinstance(message, StillHere):
-                    self._promise.wanted, self._dc = message.self_resets, message.dc
+                    self._on_keepalive(message)
                     changed = self._quorum_state.set_fencing(message.fencing, now)
                 return [*changed, *self._supervise(ControllerTold(message), now)]
             case NodeList(nodes):

@@ -42,6 +42,58 @@ def view_id(view: View) -> ViewId:
     return ViewId(view.number, view.coordinator)
 
 
+class Machine(msgspec.Struct, frozen=True, array_like=True):
+    """The hardware on which a node runs. A cloned virtual machine has other values, and a restored one the same."""
+
+    board: int = 0
+    """The CRC-32 of the system UUID, or 0 if there is none."""
+    addresses: tuple[int, ...] = ()
+    """The MAC addresses of the first few network cards."""
+
+    def differs_from(self, other: "Machine") -> bool:
+        """Return whether the two are certainly different machines. An added or missing card makes no difference."""
+        if self.board and other.board and self.board != other.board:
+            return True
+        return bool(self.addresses and other.addresses) and set(self.addresses).isdisjoint(other.addresses)
+
+    @property
+    def label(self) -> str:
+        """The first MAC address as text for an administrator, or an empty string."""
+        return f"MAC {(self.addresses[0] % (1 << 48)).to_bytes(6).hex(':')}" if self.addresses else ""
+
+
+class Origin(msgspec.Struct, frozen=True, array_like=True):
+    """Identifies a heartbeat process by values that are not on its disk (`heartbeat.identity`)."""
+
+    nonce: int
+    """A random number that the process draws when it starts."""
+    machine: Machine
+    role: Literal["", "newcomer", "duplicate"] = ""
+    """`newcomer` if the process may be a copy of the node, and `duplicate` if it is known to be one."""
+
+
+Verdict = Literal["outdated", "superseded", "wait", "unfenced", "duplicate"]
+"""The reason why an incarnation is not admitted.
+
+- outdated: a later incarnation is known.
+- superseded: the process was a member before a later state of the node was, as after a rollback of its memory.
+- wait: the previous incarnation may still be sending heartbeats.
+- unfenced: the previous incarnation ran on another machine, which is not known to be down.
+- duplicate: both incarnations have been running at the same time.
+"""
+
+
+class Denial(msgspec.Struct, frozen=True, array_like=True):
+    """A node's refusal to admit an incarnation. It applies only to the process with this nonce."""
+
+    member: Member
+    nonce: int
+    verdict: Verdict
+    reason: str
+    newest: tuple[int, int] = (0, 0)
+    """For an outdated incarnation, the generation and heartbeat sequence number that it must exceed."""
+
+
 class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     """A node's state, sent to all peers every keepalive interval and whenever it changes."""
 
@@ -89,6 +141,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     """The upper end of the range of protocol versions that the sender supports
     (`heartbeat.views.protocol_versions`).
     """
+    origin: Origin | None = None
 
     @property
     def is_goodbye(self) -> bool:
@@ -179,7 +232,14 @@ class LastWord(msgspec.Struct, frozen=True, tag="l", array_like=True):
     """How long an `emptying` announcement remains valid unless it is repeated."""
 
 
-Packet = Heartbeat | Propose | Accept | Refuse | Withdraw | Install | LastWord
+class Denied(msgspec.Struct, frozen=True, tag="d", array_like=True):
+    """The reply to a heartbeat whose sender is not admitted. It is sent only if that heartbeat has an `origin`."""
+
+    sender: Member
+    denial: Denial
+
+
+Packet = Heartbeat | Propose | Accept | Refuse | Withdraw | Install | LastWord | Denied
 
 
 class SizeProbe(msgspec.Struct, frozen=True, tag="s", array_like=True):

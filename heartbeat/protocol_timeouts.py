@@ -35,6 +35,11 @@ class Timing(msgspec.Struct, frozen=True):
     initdead_ms: int
 
     @property
+    def quiet_ms(self) -> int:
+        """The silence that shows that an incarnation has ended, if the same machine has started a new one."""
+        return max(3 * self.keepalive_ms, min(5 * self.keepalive_ms, self.deadtime_ms)) // 2
+
+    @property
     def resend_ms(self) -> int:
         """The interval at which a node that has proposed a new membership resends the proposal to members that have not
         replied.

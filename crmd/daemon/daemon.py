@@ -95,7 +95,6 @@ from heartbeat.messages import (
     ControllerToHeartbeat,
     HeartbeatToController,
     SettingsChanged,
-    StillHere,
     StopReady,
     StopRequested,
     Welcome,
@@ -312,7 +311,7 @@ class ControllerDaemon:
         The current fencing settings are sent with it.
         """
         while True:
-            self._send_to_heartbeat(StillHere(self._core.fencing, self._core.counts_on_watchdogs, self._core.dc))
+            self._send_to_heartbeat(self._core.keepalive())
             await asyncio.sleep(STILL_HERE_S)
 
     def _executor_ended(self) -> None:

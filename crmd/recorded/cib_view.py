@@ -184,6 +184,11 @@ class CibView:
         states = node_states(self.document, name)
         return _row(states[-1]) if states else None
 
+    def is_recorded_down(self, name: str) -> bool:
+        """Return whether a cluster node was fenced, has left cleanly, or was removed from the configuration."""
+        row = self.node_row(name)
+        return name not in self.node_names() if row is None else not (row.in_ccm or row.online or row.expected_member)
+
     def transient(self, name: str) -> dict[str, str]:
         """A node's transient attributes."""
         return transient_values(self.document, self.id_of(name))

@@ -342,7 +342,7 @@ UNSUPPORTED: dict[str, str] = {
     "quorum_server": "use the arbiter directive to add a tiebreaker to a two-node cluster",
     "apiauth": _NO_CLIENTS,
     "use_apphbd": _NO_CLIENTS,
-    "hbgenmethod": "a node's generation number (restart counter) is always stored on disk",
+    "hbgenmethod": "a node's generation number (restart counter) uses both the disk and the clock",
     "use_logd": _OTHER_LOG,
     "conn_logd_time": _OTHER_LOG,
     "syslogmsgfmt": _OTHER_LOG,

@@ -3,6 +3,7 @@
 import msgspec
 
 from heartbeat.messages import Member, PeerState
+from heartbeat.packets import Denial, Origin
 
 GROUP = "pacekeeper"
 CRASH_ANNOUNCER_GROUP = "pacekeeper-last-words"
@@ -72,6 +73,9 @@ class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
     """Acknowledged sequence numbers for watchdog fencing, as in a heartbeat; see
     `heartbeat.quorum.watchdog_fencing`.
     """
+    origin: Origin | None = None
+    denials: tuple[Denial, ...] = ()
+    """The incarnations in the group with which the sender will not form a view."""
 
 
 class Goodbye(msgspec.Struct, frozen=True, tag="g", array_like=True):

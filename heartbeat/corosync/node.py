@@ -37,6 +37,7 @@ from heartbeat.corosync.messages import (
 from heartbeat.corosync.quorum import RingQuorum
 from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
+from heartbeat.identity.admission import Applicant
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -56,7 +57,7 @@ from heartbeat.messages import (
     ViewInstalled,
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
-from heartbeat.packets import LastWord
+from heartbeat.packets import Denial, LastWord
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, StreamBroken
 from heartbeat.supervision.events import (
@@ -81,6 +82,7 @@ from ipc.timers import SetTimer, TimerFired
 TURN_TIMER = "group.turn"
 AWAITED_TIMER = "group.awaited"
 GOODBYE_TIMER = "group.goodbye"
+ADMISSION_TIMER = "group.admission"
 
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
@@ -127,6 +129,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
         self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
         self._has_joined = False
+        self._denials: dict[Process, Denial] = {}
         self._process: Process | None = None
         """This process's identity in the group, known once its first status message has been delivered."""
         self._standing: Standing | None = None
@@ -276,6 +279,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                     "this to the other nodes",
                 ),
             ]
+        if name == ADMISSION_TIMER:
+            self._identity.expire(now)
+            return self._readiness_changed(now) if self._lifecycle is Lifecycle.LIVING else []
         if name == TURN_TIMER and self._lifecycle is Lifecycle.LIVING and self._has_joined:
             return self._start_round(now)
         return []  # `handle` rechecks the awaited nodes after every event
@@ -308,7 +314,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._readiness_changed(now)
 
     def _readiness_changed(self, now: Milliseconds) -> list[CorosyncEffect]:
-        if self._has_joined or self._is_closed or not self._supervisor.ready:
+        if self._has_joined or self._is_closed or not self._is_ready:
             return []
         self._has_joined, self._answered_at = True, now
         if self._start_ends_at is None:
@@ -334,6 +340,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._quorum.left_view()
         effects += [*self._begin_incarnation(), Note("warning", event, f"{reason}; rejoining the cluster")]
         return [*effects, *self._notify_view_lost(reason, now)] if had_view else effects
+
+    def _stand_back(self, denial: Denial, now: Milliseconds) -> list[CorosyncEffect]:
+        """Leave the group for initdead, because the peers can form no view while this process is in it."""
+        retry = SetTimer(ADMISSION_TIMER, Milliseconds(now + self._initdead_ms))
+        return [*self._rejoin("node.dropped", f"waiting {self._initdead_ms} ms for admission", now), retry]
 
     def _announce_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
         """Tell the peers that this node is shutting down cleanly.
@@ -424,6 +435,12 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _on_status_message(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
         self._views.record_status(sender, standing)
         if standing.sender != self._me:
+            sequence = 0 if self._standing is None else self._standing.sequence
+            for denial in standing.denials:
+                if reaction := self._on_denial(standing.sender.name, denial, sequence, self._initdead_ms, now):
+                    return reaction
+            if notes := self._screen(sender, standing, now):
+                return notes
             self._peers_changed = True
             self._promise.record_acknowledgement(standing, self._me)
             promised = self._peer_promises.given
@@ -437,6 +454,26 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._unanswered_turns = self._unanswered_turns + 1 if self._views.agreed() is not None else 0
         silent = self._views.complete_round()
         return [Multicast(Silent(silent))] if silent else []
+
+    def _screen(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
+        """Decide whether to admit the sender of a status message, and log a new denial.
+
+        Earlier releases are always admitted, because they would not leave the group when denied.
+        """
+        name, before = standing.sender.name, self._denials.pop(sender, None)
+        rejection = self._admission.screen(Applicant(standing.sender, standing.origin, standing.sequence), now)
+        if rejection is None or rejection.denial is None:
+            return []
+        self._denials[sender] = rejection.denial
+        text = f"{name} is not admitted to the cluster: {rejection.reason}"
+        return [] if rejection.denial == before else [Note("warning", "peer.denied", text, {"peer": name})]
+
+    def _current_denials(self) -> tuple[Denial, ...]:
+        """Return the denials of the incarnations that are still in the group, and discard the others."""
+        if self._denials:
+            speaker = self._views.incarnation_of
+            self._denials = {who: each for who, each in self._denials.items() if speaker(who) == each.member}
+        return tuple(self._denials.values())
 
     def _declared_silent(self, processes: tuple[Process, ...], now: Milliseconds) -> list[CorosyncEffect]:
         """Handle a `Silent` message by excluding the process group members that it declares unresponsive.
@@ -508,8 +545,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._lifecycle is not Lifecycle.LIVING or self._views.ring is None:
             return []
         last = self._standing
-        news = (self._views.proposal, self._supervisor.controller, self._promise.advertised_ms)
-        if last and not self._owes_answer and (last.proposal, last.controller, last.resets_after_ms) == news:
+        news = (self._views.proposal, self._supervisor.controller, self._promise.advertised_ms, self._current_denials())
+        sent = last and (last.proposal, last.controller, last.resets_after_ms, last.denials)
+        if sent == news and not self._owes_answer:
             return []
         return [Multicast(self._next_status_message(now))]
 
@@ -526,6 +564,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             resets_after_ms=self._promise.advertised_ms,
             hears=tuple(peer.sender for peer in asked),
             answers=tuple(peer.sequence if peer.sender in vouched else 0 for peer in asked),
+            origin=self._identity.origin,
+            denials=self._current_denials(),
         )
         self._owes_answer = False
         self._promise.sent(self._standing.sequence, now)
@@ -554,6 +594,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if number is None:
             agreed = self._views.agreed()
             if agreed is None or not (self._quorum.knows(agreed.ring) or self._unanswered_turns > SILENT_TURNS):
+                return []
+            if any(denial.member in agreed.view.members for denial in self._current_denials()):
                 return []
             return [*self._notify_changes(now), *self._install(agreed, now)]
         if self._postpones_proposal(now):
@@ -620,7 +662,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 self._stop_ready(message)
                 self._is_closed = self._is_closed or bool(leave)
             case StillHere():
-                self._promise.wanted, self._dc = message.self_resets, message.dc
+                self._on_keepalive(message)
             case NodeList(nodes):
                 return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []
             case KnownDown(name, generation):

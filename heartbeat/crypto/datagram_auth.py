@@ -90,6 +90,18 @@ class OpenedDatagram:
     """Whether another link delivered the datagram first. The copy then only shows that this link works."""
 
 
+@dataclass(slots=True)
+class VerifiedDatagram:
+    """An authenticated datagram that may be a replay."""
+
+    sender: Member
+    payload: bytes
+    salt: bytes
+    sequence: int
+    key_number: int
+    seal: Seal
+
+
 class DatagramOpener:
     """Authenticates datagrams from other nodes and detects replays.
 
@@ -112,24 +124,37 @@ class DatagramOpener:
 
     def open(self, data: bytes, link: str) -> OpenedDatagram:
         """Verify and decode a datagram received on `link`. Raises DatagramRefused."""
+        return self.accept(self.verify(data), link)
+
+    def verify(self, data: bytes) -> VerifiedDatagram:
+        """Authenticate and decode a datagram without changing any state. Raises DatagramRefused."""
         number, member, salt, sequence, header = _parse(data)
         key = self._keys.keys.get(number)
         if key is None:
             raise DatagramRefused(f"signed with key {number}, which is not in authkeys")
         known = self._senders.get(member.name)
-        if known is not None and member.generation < known.member.generation:
-            raise DatagramRefused(f"sent before {member.name} last restarted")
         same = known if known is not None and known.matches(member, salt, number) else None
         seal = same.seal if same is not None else derive_seal(key, _context(member, salt))
         try:
             payload = seal.open(sequence, header, data[len(header) :])
         except BadSeal as error:
             raise DatagramRefused(str(error)) from None
-        if same is None:
-            same = self._admit(known, member, salt, number, seal)
-        if not same.window(link).accept(sequence):
+        return VerifiedDatagram(member, payload, salt, sequence, number, seal)
+
+    def accept(self, datagram: VerifiedDatagram, link: str) -> OpenedDatagram:
+        """Record a datagram as received on `link`, and reject its sender's earlier incarnations from now on.
+
+        Raises DatagramRefused if the datagram is a replay.
+        """
+        member = datagram.sender
+        known = self._senders.get(member.name)
+        if known is not None and member.generation < known.member.generation:
+            raise DatagramRefused(f"sent before {member.name} last restarted")
+        if known is None or not known.matches(member, datagram.salt, datagram.key_number):
+            known = self._admit(known, member, datagram.salt, datagram.key_number, datagram.seal)
+        if not known.window(link).accept(datagram.sequence):
             raise DatagramRefused(f"duplicate or outdated packet from {member.name}")
-        return OpenedDatagram(member, payload, repeated=not same.overall.accept(sequence))
+        return OpenedDatagram(member, datagram.payload, repeated=not known.overall.accept(datagram.sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
         """Start tracking a peer's key and sequence numbers.

@@ -43,6 +43,7 @@ from heartbeat.events import (
     RebootNode,
 )
 from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, Stall, TakeFiles
+from heartbeat.identity.hardware import local_origin
 from heartbeat.ip_addresses import with_port
 from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
 from heartbeat.messaging_layer import MessagingLayer
@@ -251,7 +252,15 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._watchdog.arm(self._config, is_machine=self._place.is_machine)
         self._alive_at = boot_clock()
         fail_fast = node_options.fail_fast(os.environ)
-        self.queue_event(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms, fail_fast))
+        self.queue_event(
+            Booted(
+                self._children.find_earlier(),
+                self._watchdog.resets_after_ms,
+                fail_fast,
+                local_origin(),
+                int(time.time()),
+            )
+        )
         self._tick()
         self._start_background_work()
         ready()
@@ -486,8 +495,8 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             self.note(Note("critical", "engine.other", text, {"peer": name}))
             self.queue_event(StopNodeAsked(reason))
 
-    def _count_refusal(self, source: str, reason: str) -> None:
-        note = self._refusals.count(source, reason, boot_clock())
+    def _count_refusal(self, source: str, reason: str, node: str = "", verdict: str = "") -> None:
+        note = self._refusals.count(source, reason, boot_clock(), node, verdict)
         if note is not None:
             self.note(note)
 

@@ -173,7 +173,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
 
     def _on_crash_announcement(self, speaker: Process, data: bytes) -> None:
         try:
-            opened = self._keys.open(data, CRASH_ANNOUNCER_GROUP)
+            opened = self._keys.opener.open(data, CRASH_ANNOUNCER_GROUP)
             word = from_msgpack(opened.payload, LastWord)
             if word.sender != opened.sender:
                 raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {word.sender.name}")
@@ -195,7 +195,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         signed with this cluster's key are ignored.
         """
         try:
-            beat = from_msgpack(self._keys.open(data, "heartbeat").payload, Heartbeat)
+            beat = from_msgpack(self._keys.opener.open(data, "heartbeat").payload, Heartbeat)
         except (DatagramRefused, msgspec.MsgspecError):
             return None
         self._met_other_engine(

@@ -5,7 +5,7 @@ import os
 import msgspec
 
 from heartbeat.config.authkeys import AuthKeys
-from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
+from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramOpener, DatagramSealer
 from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
 from heartbeat.messages import Member
 from heartbeat.network.tcp_streams import StreamHub
@@ -25,7 +25,7 @@ class KeyRing:
         self.keys = keys
         self._streams = streams
         self._crash_announcer = will
-        self._opener = DatagramOpener(keys)
+        self.opener = DatagramOpener(keys)
         self._sealer: DatagramSealer | None = None
         self._me: Member | None = None
 
@@ -43,7 +43,7 @@ class KeyRing:
     def set_keys(self, keys: AuthKeys) -> None:
         """Switch to new keys without restarting the messaging layer."""
         self.keys = keys
-        self._opener.set_keys(keys)
+        self.opener.set_keys(keys)
         self._streams.set_keys(keys)
         if self._sealer is not None:
             self._sealer.use(keys.active)
@@ -56,7 +56,3 @@ class KeyRing:
     def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
         """Return an authenticated datagram containing the packet, or None while the messaging layer is restarting."""
         return None if self._sealer is None else self._sealer.seal(_encode(packet))
-
-    def open(self, data: bytes, link: str) -> OpenedDatagram:
-        """Verify and decode a datagram received on `link`. Raises `DatagramRefused`."""
-        return self._opener.open(data, link)

@@ -9,7 +9,7 @@ import msgspec
 from heartbeat import last_words
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
-from heartbeat.crypto.datagram_auth import DatagramRefused
+from heartbeat.crypto.datagram_auth import DatagramRefused, OpenedDatagram
 from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
 from heartbeat.daemon.health_snapshot import link_snapshots
 from heartbeat.daemon.latency_meter import TimeMeter
@@ -28,8 +28,9 @@ from heartbeat.events import (
     SendDatagram,
 )
 from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow, WaitingLink
+from heartbeat.identity.admission import Rejection
 from heartbeat.ip_addresses import with_port
-from heartbeat.messages import LinkStatus, Status
+from heartbeat.messages import LinkStatus, Member, Status
 from heartbeat.network.link_manager import LinkManager
 from heartbeat.network.link_reconciler import LinkReconciler
 from heartbeat.network.links import UdpLink
@@ -38,7 +39,18 @@ from heartbeat.network.packet_reader import PacketReader
 from heartbeat.network.periodic_pings import PingRounds
 from heartbeat.network.pings import EVERY_MS_MAX, Pings
 from heartbeat.node import HeartbeatNode
-from heartbeat.packets import UNDERSTANDS_IPV6, Echo, Heartbeat, LastWord, OtherEngine, SizeProbe, SizeReport
+from heartbeat.packets import (
+    UNDERSTANDS_IPV6,
+    Denied,
+    Echo,
+    Heartbeat,
+    LastWord,
+    OtherEngine,
+    Packet,
+    SizePacket,
+    SizeProbe,
+    SizeReport,
+)
 from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.supervision.child_processes import CommandOf
 from heartbeat.tiebreak.arbiter_link import ArbiterLink
@@ -222,26 +234,49 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     def _datagram(self, link: UdpLink, data: bytes, source: tuple[str, int]) -> None:
         try:
-            opened = self._keys.open(data, link.name)
-            if opened.sender == self._me:
+            verified = self._keys.opener.verify(data)
+            sender = verified.sender
+            if sender == self._me:
                 return  # this node's own multicast or broadcast packet
-            packet = self._packets.read(opened.sender.name, opened.payload)
-            if packet.sender != opened.sender:
-                raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {packet.sender.name}")
+            packet = self._packets.read(sender.name, verified.payload)
+            if packet.sender != sender:
+                raise DatagramRefused(f"a packet signed by {sender.name} claims to be from {packet.sender.name}")
+            # The first two kinds name the incarnation that they answer, so they need no further replay protection.
+            if isinstance(packet, Denied):
+                self.queue_event(DatagramReceived(packet, link.name))
+            elif isinstance(packet, OtherEngine):
+                if packet.to == self._me:
+                    self._met_other_engine(sender.name, packet.engine, source, gives_way=True)
+            elif (rejection := self._node.screen(packet, source[0], boot_clock())) is not None:
+                self._reject(link, source, sender, rejection)
+                if isinstance(packet, Heartbeat) and sender.name == self._place.name:
+                    self.queue_event(DatagramReceived(packet, link.name))  # the core only logs it
+            else:
+                self._accept(link, self._keys.opener.accept(verified, link.name), packet, len(data), source)
         except (DatagramRefused, msgspec.MsgspecError) as error:
             self._count_refusal(with_port(*source), str(error))
-            return
-        if isinstance(packet, OtherEngine):
-            if packet.to == self._me:
-                self._met_other_engine(packet.sender.name, packet.engine, source, gives_way=True)
-            return
+
+    def _reject(self, link: UdpLink, source: tuple[str, int], sender: Member, rejection: Rejection) -> None:
+        if rejection.reason:
+            self._count_refusal(with_port(*source), rejection.reason, sender.name, rejection.verdict)
+        if rejection.denial and self._me and (sealed := self._keys.seal(Denied(self._me, rejection.denial))):
+            link.reply(sealed, source[0])
+
+    def _accept(
+        self,
+        link: UdpLink,
+        opened: OpenedDatagram,
+        packet: Packet | SizePacket | Echo,
+        size: int,
+        source: tuple[str, int],
+    ) -> None:
         if isinstance(packet, Echo):
             if packet.to == self._place.name and not opened.repeated:
                 self._meter.on_echo(packet)
             return
         if isinstance(packet, SizeProbe | SizeReport):
             if opened.sender.name != self._place.name:
-                self._probes.on_packet(link, packet, len(data), source[0])
+                self._probes.on_packet(link, packet, size, source[0])
             return
         if isinstance(packet, Heartbeat):
             self._watch.knows_ipv6[opened.sender.name] = packet.understands >= UNDERSTANDS_IPV6
@@ -249,7 +284,8 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         if not isinstance(packet, LastWord):  # a crash announcement does not show that the peer is alive
             hears_me = self._me in packet.hears if link.directed and isinstance(packet, Heartbeat) else None
             self._watch.record_datagram(link, opened.sender.name, source[0], now, hears_me=hears_me)
-            self._streams.on_peer_seen(link, opened.sender, now)
+            if self._node.may_connect_to(opened.sender):
+                self._streams.on_peer_seen(link, opened.sender, now)
         if not opened.repeated:
             self.queue_event(DatagramReceived(packet, link.name))
 

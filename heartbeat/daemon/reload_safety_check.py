@@ -32,7 +32,7 @@ def counts_votes_by_ha_cf(directories: NodeDirectories) -> bool:
     nodes.
     """
     with suppress(OSError, StateUnreadable):
-        return not read_state(directories.state, first_generation=0).nodes
+        return not read_state(directories.state).nodes
     return True
 
 

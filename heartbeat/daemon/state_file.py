@@ -45,19 +45,14 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     checksum: int
 
 
-def read_state(directory: Path, first_generation: int) -> DurableState:
-    """Read the heartbeat daemon's state file.
-
-    If there is none, return a new state whose restart counter (generation) starts at `first_generation`. Pass the
-    current Unix time, so that a node with a replaced disk starts above any generation that its peers remember. Peers
-    reject packets with a lower generation as replays. Raises StateUnreadable or OSError.
-    """
+def read_state(directory: Path) -> DurableState:
+    """Read the state file, or return an empty state if there is none. Raises StateUnreadable or OSError."""
     path = directory / FILE_NAME
     try:
         with path.open("rb") as file:
             data = file.read(FILE_BYTES_MAX)
     except FileNotFoundError:
-        return DurableState(generation=first_generation)
+        return DurableState()
     try:
         record = from_json(data, _Record)
     except msgspec.MsgspecError as error:

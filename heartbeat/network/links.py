@@ -167,6 +167,12 @@ class UdpLink(msgspec.Struct, eq=False):
                 failed = error
         return failed
 
+    def reply(self, data: bytes, address: str) -> None:
+        """Send a datagram to the source of a received one, which need not be a peer. An error counts as packet loss."""
+        for target in ((address, self.port),) if self.directed else self.reaches:
+            with contextlib.suppress(OSError):
+                self._send_to(data, target)
+
     def _send_to(self, data: bytes, target: tuple[str, int]) -> None:
         """Send a datagram with the link's own address as its source.
 

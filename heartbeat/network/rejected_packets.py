@@ -17,16 +17,16 @@ class Refusals:
         self.total = 0
         self._untold = 0
         self._told_at: Milliseconds | None = None
-        self._last: dict[str, tuple[Milliseconds, str]] = {}
+        self._last: dict[str, tuple[Milliseconds, RefusedSender]] = {}
         """The time and reason of the last rejection, by source address."""
 
-    def count(self, source: str, reason: str, now: Milliseconds) -> Note | None:
+    def count(self, source: str, reason: str, now: Milliseconds, node: str = "", verdict: str = "") -> Note | None:
         """Count a rejected packet, and return a log record if the rate limit allows one."""
         self.total += 1
         self._untold += 1
         address = source.rpartition(":")[0].strip("[]")
         self._last.pop(address, None)  # the newest comes last
-        self._last[address] = (now, reason)
+        self._last[address] = (now, RefusedSender(address, reason, node, verdict))
         if len(self._last) > SENDERS_MAX:
             del self._last[next(iter(self._last))]
         if self._told_at is not None and now - self._told_at < LOG_INTERVAL_MS:
@@ -39,4 +39,4 @@ class Refusals:
     def recent(self, now: Milliseconds) -> tuple[RefusedSender, ...]:
         """Return the senders whose packets were rejected recently, with the reasons."""
         since = now - JUST_NOW_MS
-        return tuple(RefusedSender(address, reason) for address, (at, reason) in self._last.items() if at >= since)
+        return tuple(sender for at, sender in self._last.values() if at >= since)

@@ -77,10 +77,13 @@ class QuorumState:
 
     # local events
 
-    def start_incarnation(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
+    def start_incarnation(
+        self, me: Member, detector: Detector, now: Milliseconds, *, has_moved: bool = False
+    ) -> list[Effect]:
         """Reset the quorum state because this node's messaging layer has started or restarted, and start polling the
-        arbiter.
+        arbiter. `has_moved` means that the node's disk comes from another machine.
         """
+        self._core.has_moved = has_moved
         self._me, self._detector, self._began_at = me, detector, now
         self._together = 0
         self._vote.start_incarnation()
@@ -282,7 +285,7 @@ class QuorumState:
 
     def _query_arbiter(self, now: Milliseconds) -> list[Effect]:
         pair, view = self._pair(), self._view
-        if not self._vote.configured or self._name not in pair or view is None:
+        if not self._vote.configured or self._name not in pair or view is None or self._core.may_be_copy:
             return []
         other = self._other()
         alone = other not in view.names and not self._core.is_left_behind

@@ -44,6 +44,13 @@ class QuorumCore:
         self._left_behind = False
         """Whether a voter has excluded this incarnation, so that the rule for starting alone does not apply."""
         self._complete = False
+        self.has_moved = False
+        """Whether this node's disk comes from another machine."""
+
+    @property
+    def may_be_copy(self) -> bool:
+        """Whether the original of this node may be running together with the absent peer."""
+        return self.has_moved and not self._complete
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -142,6 +149,11 @@ class QuorumCore:
             return f"{other} received no heartbeats from this node and continued without it; {way_out}"
         if self._goes_on:
             return ""
+        if self.may_be_copy:
+            return (
+                f"this node's disk was last used in another machine, so the original may be running with {other}; "
+                f"{way_out}"
+            )
         if known.vote == "open":
             return (
                 f"{other} is unreachable, and the arbiter {known.arbiter} has not given its vote to this "

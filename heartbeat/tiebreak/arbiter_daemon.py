@@ -51,7 +51,7 @@ def read_arbiter_state(path: Path) -> ArbiterState:
     try:
         return from_json(path.read_bytes(), ArbiterState)
     except FileNotFoundError:
-        return ArbiterState(int(time.time()))
+        return ArbiterState(0)
     except msgspec.MsgspecError as error:
         text = (
             f"{path}: the state file is corrupt ({error}). Remove the file, but only while both nodes are "
@@ -85,7 +85,8 @@ class ArbiterServer:
         """
         kept = read_arbiter_state(path)
         self._path = path
-        self._kept = ArbiterState(kept.generation + 1, kept.votes)
+        # The file may have been restored, and the nodes reject a generation that was used before.
+        self._kept = ArbiterState(max(kept.generation, int(time.time())) + 1, kept.votes)
         write_arbiter_state(path, self._kept)
         self._me = Member(name, self._kept.generation)
         self._arbiter = Arbiter(self._me, kept.votes, boot_clock())

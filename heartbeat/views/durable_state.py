@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from heartbeat.events import DurableState, Persist
+from heartbeat.packets import Machine
 
 RESERVE = 16
 """The number of view numbers reserved on disk in advance.
@@ -48,15 +49,20 @@ class DurableStateTracker:
         """
         return (self._failed or self._synced).nodes
 
-    def allocate_generation(self) -> Persist:
-        """Return a request to save the next generation number, which identifies a new run of this node, in the state
-        file.
+    def allocate_generation(self, above: int = 0, machine: Machine | None = None) -> Persist:
+        """Return a request to save a new generation that exceeds both the last one and `above`.
 
-        The same write reserves a block of sequence numbers for future memberships.
+        The same write reserves a block of view numbers, and records `machine` if it is given.
         """
+        asked = self._asked
+        generation = max(asked.generation, above) + 1
         return self._save(
-            replace(self._asked, generation=self._asked.generation + 1, voted=self._asked.voted + RESERVE)
+            replace(asked, generation=generation, voted=asked.voted + RESERVE, machine=machine or asked.machine)
         )
+
+    def save_machine(self, machine: Machine) -> Persist:
+        """Return a request to record the hardware on which the node now runs."""
+        return self._save(replace(self._asked, machine=machine))
 
     def save_voters(self, nodes: tuple[str, ...]) -> Persist:
         """Return a request to save a new list of voting nodes in the state file."""

@@ -4,7 +4,7 @@ import msgspec
 
 from heartbeat.events import SendDatagram
 from heartbeat.messages import Member, PeerState
-from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, NodeStatus, ViewId
+from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, NodeStatus, Origin, ViewId
 from heartbeat.protocol_timeouts import Timing
 from heartbeat.views import protocol_versions
 from ipc.time_units import Milliseconds
@@ -34,6 +34,7 @@ class HeartbeatExtras(msgspec.Struct, frozen=True):
     arbiter: int = 0
     reaches: bool = False
     quorate: bool = False
+    origin: Origin | None = None
 
 
 class Announcer:
@@ -133,6 +134,7 @@ class Announcer:
             quorate=aside.quorate,
             oldest=protocol_versions.OLDEST,
             newest=protocol_versions.NEWEST,
+            origin=aside.origin,
         )
         return SendDatagram((), heartbeat)
 

@@ -14,6 +14,7 @@ from heartbeat.config.key_compatibility import key_conflicts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from host.health import corosync_consistency
+from host.health.node_identity import denied_machines
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.restarting.risks import file_risks
 from ipc.system.linux_distribution import this_family
@@ -461,11 +462,11 @@ def _daemon_restarts(now: dict[str, NodeNow]) -> Iterator[Finding]:
 def refused_nodes(
     members: Sequence[NodeFiles], missing: Sequence[str], addresses_of: Callable[[str], Sequence[str]]
 ) -> dict[str, Finding]:
-    """Return a finding for each `missing` node that is running but whose packets the members reject.
+    """Return a finding for each duplicated node, and for each `missing` node whose packets the members reject.
 
     Host names are resolved only if packets are being rejected, because that can be slow during a network failure.
     """
-    found: dict[str, Finding] = {}
+    found = {finding.node: finding for finding in denied_machines(members, missing)}
     if not any(member.taken.now is not None and member.taken.now.refused for member in members):
         return found
     for node in missing:
@@ -475,7 +476,7 @@ def refused_nodes(
             for member in members
             if member.taken.now is not None
             for sender in member.taken.now.refused
-            if sender.address in known
+            if sender.address in known and not sender.verdict
         }
         if why:
             text = f"node {node} is running, but {', '.join(why)} reject{'s' * (len(why) == 1)} its packets"

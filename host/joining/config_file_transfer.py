@@ -201,7 +201,7 @@ def _change_voters(state: Path, nodes: tuple[str, ...]) -> None:
 
 def _read_durable_state(state: Path) -> DurableState:
     try:
-        return read_state(state, 0)
+        return read_state(state)
     except (StateUnreadable, OSError) as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
 

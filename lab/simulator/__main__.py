@@ -28,6 +28,7 @@ from lab.simulator.runner import (
 )
 from lab.simulator.scenario import (
     COMBINED,
+    DISK_COPY_SEEDS,
     LARGE_CLUSTER_SEEDS,
     LINEARIZABILITY_SEEDS,
     ON_COROSYNC,
@@ -50,6 +51,7 @@ def main() -> int:
         ("--many", LARGE_CLUSTER_SEEDS, "3 to 30 nodes that stall occasionally"),
         ("--combined", COMBINED, "random combinations of all features"),
         ("--corosync", ON_COROSYNC, "a simulated Corosync as the cluster stack"),
+        ("--disk-copies", DISK_COPY_SEEDS, "restored snapshots and booted clones"),
         ("--histories", LINEARIZABILITY_SEEDS, "concurrent clients that write and read the CIB"),
     ):
         kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"run seeds with {what}")
@@ -160,6 +162,8 @@ def unreached(results: list[SeedResult]) -> list[str]:
         drawn = {feature for result in results for feature in features.present(result.seed)}
         wanted = (name for feature, names in REACHED_WITH_FEATURE.items() if feature in drawn for name in names)
         return [name for name in wanted if not total[name]]
+    if results and all(result.seed in DISK_COPY_SEEDS for result in results):
+        return [name for name in ("restored disks", "refused clones") if not total[name]]
     if results and all(result.seed in ON_COROSYNC for result in results):
         return [name for name in REACHED_ON_COROSYNC if not total[name]]
     if results and all(result.seed in LINEARIZABILITY_SEEDS for result in results):

@@ -99,6 +99,11 @@ LINEARIZABILITY_SEEDS = range(25 * FIRST_WITH_MISBEHAVIOUR, 26 * FIRST_WITH_MISB
 COMBINED = range(26 * FIRST_WITH_MISBEHAVIOUR, 27 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds of the campaign, which draw all features independently: see `lab.simulator.combined`."""
 
+DISK_COPY_SEEDS = range(27 * FIRST_WITH_MISBEHAVIOUR, 28 * FIRST_WITH_MISBEHAVIOUR)
+"""The seeds that add `DISK_COPIES` to the general faults, on either cluster stack."""
+
+DISK_COPIES = (("restored_snapshot", 2, 3), ("booted_clone", 2, 4))
+
 REPLICATION_FAULTS = (
     *("power_cut", "kill_crmd", "kill_crmd", "kill_heartbeat", "short_pause", "long_pause", "messaging_stalls"),
     *("controller_stalls", "controller_stalls", "cut", "one_way_cut", "isolate", "partition", "weather"),
@@ -287,6 +292,8 @@ class Scenario:
 
 def make(seed: int) -> Scenario:
     """Return the scenario of a seed. It is the same on every machine and Python version."""
+    if seed in DISK_COPY_SEEDS:
+        return _disk_copy_scenario(seed)
     if seed in ON_COROSYNC:
         return _on_corosync(seed)
     if seed in LINEARIZABILITY_SEEDS:
@@ -333,6 +340,13 @@ def _general_scenario(seed: int, *, watchdogs: bool) -> Scenario:
         devices=WATCHDOGS if watchdogs else DEVICES[seed % len(DEVICES)] if habits else DEVICES[0],
         habits=habits,
     )
+
+
+def _disk_copy_scenario(seed: int) -> Scenario:
+    kinds = (_general_scenario(seed, watchdogs=seed % 7 == 0), _two_node_scenario(seed), _on_corosync(seed))
+    scenario = kinds[seed % len(kinds)]
+    # Both faults need a complete cluster, so most of the other faults are dropped.
+    return _with_more(replace(scenario, faults=scenario.faults[::3], faults_end_ms=FAULTS_END_MS + 25_000), DISK_COPIES)
 
 
 def _large_scenario(seed: int) -> Scenario:

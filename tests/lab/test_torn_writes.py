@@ -70,7 +70,7 @@ def wrong_with(directory, torn, epoch, vote):
     if (done := subprocess.run(copy, capture_output=True, text=True, check=False)).returncode:
         return done.stderr
     try:
-        store, state = Store.open(found / "cib", lambda document: ()), read_state(found, 1)
+        store, state = Store.open(found / "cib", lambda document: ()), read_state(found)
     except Exception as error:
         return f"no start: {error}"
     has = store.document.version.epoch

@@ -36,7 +36,7 @@ class GroupWatch(Watch):
         super().__init__(world, scenario)
         self.membership = membership
         self.nodes: dict[str, NodeWatch] = {}
-        self.proposals: dict[tuple[str, int], tuple[Member, Proposal]] = {}
+        self.proposals: dict[tuple[str, int, int], tuple[Member, Proposal]] = {}
         self.lives: dict[Member, NodeWatch] = {}
         self.installed: dict[Member, list[View]] = {}
         self.goodbyes: set[Member] = set()
@@ -101,6 +101,8 @@ class NodeWatch:
         """The start of the last ring in which the node made progress towards a new view."""
         self._awaits_echo = False
         """Corosync has delivered no message of this node since the last ring was formed."""
+        self.restores = self._all.membership.restores[self._name]
+        """The number of rollbacks of the node's disk before this process started."""
         self._over = 0
         """The highest generation that a pause has ended."""
         self._granted: set[RingId] = set()
@@ -172,7 +174,10 @@ class NodeWatch:
 
     def _check_status(self, standing: Standing, on_disk: DurableState) -> None:
         incarnation = self._me = standing.sender
-        if incarnation.generation > on_disk.generation or self._all.lives.setdefault(incarnation, self) is not self:
+        first_user = self._all.lives.setdefault(incarnation, self)
+        if incarnation.generation > on_disk.generation or (
+            first_user is not self and first_user.restores == self.restores
+        ):
             self._fail(
                 "unique-incarnation",
                 f"uses generation {incarnation.generation}, which is not on its disk or was used before",
@@ -181,7 +186,9 @@ class NodeWatch:
             self._fail("pause-detection", f"uses generation {incarnation.generation}, which a pause has ended")
         if (proposal := standing.proposal) is not None:
             self.proposed = proposal.number
-            first = self._all.proposals.setdefault((self._name, proposal.number), (incarnation, proposal))
+            first = self._all.proposals.setdefault(
+                (self._name, self.restores, proposal.number), (incarnation, proposal)
+            )
             if proposal.number > on_disk.voted or first != (incarnation, proposal):
                 self._fail(
                     "monotonic-views",
@@ -195,7 +202,7 @@ class NodeWatch:
 
     def _installs(self, message: ViewInstalled) -> None:
         view, before = message.view, self.view
-        said = [self._all.proposals.get((name, view.number)) for name in view.names]
+        said = [self._all.proposals.get((name, self._all.nodes[name].restores, view.number)) for name in view.names]
         terms = {(each[1].ring, each[1].nodes) for each in said if each is not None}
         if tuple(each and each[0] for each in said) != view.members or len(terms) > 1:
             self._fail("view-agreement", f"installs {view}, which not all its members have proposed: {said}")
@@ -241,7 +248,7 @@ class NodeWatch:
         self._quorum = quorum
         if self.view is None:
             return
-        ring = self._all.proposals[self._name, self.view.number][1].ring
+        ring = self._all.proposals[self._name, self.restores, self.view.number][1].ring
         if quorum.quorate and (ring not in self._granted or (self._refused and self._refused.ring >= ring)):
             self._fail(
                 "quorum-with-view", f"has quorum in view {self.view.number}, which votequorum does not give to {ring}"

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from heartbeat.events import DurableState
 from heartbeat.messages import Member, Quorum, View
 from heartbeat.packets import Accept, Packet, Propose, ViewId, view_id
@@ -26,8 +28,18 @@ class MembershipWatch(Watch):
         self._had_quorum: set[View] = set()
         self._wrote: set[Member] = set()
         """On Corosync, the incarnations that have been in a view that could change the configuration."""
+        self.restores: Counter[str] = Counter()
+        """The number of times that each node's disk was rolled back."""
         self.majorities: list[View] = []
         """The views with more than half of all nodes, in the order of their first installation."""
+
+    def restored(self, node: str) -> None:
+        """Forget the generations and view numbers that a node has used, because its disk no longer records them."""
+        self.restores[node] += 1
+        self._incarnations = {key: pid for key, pid in self._incarnations.items() if key[0] != node}
+        self._views = {name: view for name, view in self._views.items() if name.coordinator != node}
+        self._votes = {key: voted for key, voted in self._votes.items() if key[0] != node}
+        self._newest.pop(node, None)
 
     def sent(self, node: str, process: int, packet: Packet, on_disk: DurableState) -> None:
         """Check that a packet's generation and vote are on disk and were not used by another process."""
@@ -135,8 +147,10 @@ class MembershipWatch(Watch):
         return self._view_of.get(node)
 
     def find(self, node: str, number: int) -> View | None:
-        """Return the view with this number that contains the node. At most one exists."""
-        return next((view for view in self._views.values() if view.number == number and node in view.names), None)
+        """Return the view with this number that contains the node. After a restore, the latest one."""
+        return next(
+            (view for view in reversed(self._views.values()) if view.number == number and node in view.names), None
+        )
 
     def is_majority(self, view: View) -> bool:
         """Return whether a view has more than half of all nodes, counted independently of the cores."""

@@ -29,6 +29,11 @@ class SingleDcWatch(Watch):
         """Record that a new controller, which knows no earlier election round, has connected."""
         self._controllers[node] = (controller, self.world.now)
 
+    def restored(self, node: str) -> None:
+        """Forget a node's earlier DCs, because a node with a restored disk may repeat view numbers."""
+        self._newest.pop(node, None)
+        self._acting = {key: dc for key, dc in self._acting.items() if key[0].coordinator != node}
+
     def forwarded(self, node: str, order: Execute | Cancel | Forget, serves: str) -> None:
         """Check that a member forwards requests only from its own DC, which is `serves` (empty if it has none)."""
         if order.stamp.view and serves not in ("", order.stamp.dc):

@@ -52,7 +52,7 @@ from crmd.messages import ClientRequest, ClusterState
 from crmd.peer_messages import StartStateSettled, Term
 from crmd.recorded.remote_connection_results import CONNECTION
 from crmd.states import State
-from heartbeat.messages import StillHere, StopReady, StopRequested
+from heartbeat.messages import StopReady, StopRequested
 from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.checks.fencing import target_of
@@ -176,7 +176,7 @@ class ControllerProcess(SimulatedProcess):
 
     def _send_keepalive(self) -> None:
         if self._messaging is not None:
-            self._messaging.send(self, StillHere(self.core.fencing, self.core.counts_on_watchdogs, self.core.dc))
+            self._messaging.send(self, self.core.keepalive())
             self.later(self.machine.cluster.tempo.controller_keepalive, self._send_keepalive)
 
     def attach_executor(self, connection: SimulatedSocket) -> None:

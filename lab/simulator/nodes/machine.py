@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Protocol
 
 from crmd.messages import ClusterState
+from heartbeat.packets import Machine, Packet
 from heartbeat.supervision.events import StopNodeAsked
 from lab.simulator.inspection import ProcessView
 from lab.simulator.nodes.agents import AgentServices, SimulatedResources
@@ -61,6 +63,9 @@ class SimulatedMachine(SupervisorHost):
         """For each generation of the heartbeat daemon, the boot count at which it ran."""
         self.ended_empty: set[int] = set()
         """The generations that shut down cleanly and left no resource running."""
+        self.hardware = Machine(board=1)
+        self.clones: dict[Callable[[Packet], None], str] = {}
+        """The datagram handler and network address of each running copy of this machine."""
         self._paused_at = 0
         self._connections: list[SimulatedSocket] = []
 

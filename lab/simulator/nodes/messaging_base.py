@@ -15,6 +15,7 @@ from heartbeat.events import (
 )
 from heartbeat.messages import Member
 from heartbeat.messaging_layer import MessagingLayer
+from heartbeat.packets import Origin
 from heartbeat.protocol_timeouts import feed_interval_ms
 from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
@@ -62,7 +63,9 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
     def _begin(self) -> None:
         armed = self.machine.cluster.scenario.has_watchdog(self.machine.name)
         watchdog_ms = self.machine.cluster.scenario.watchdog_ms if armed else 0
-        self.dispatch(Booted(predecessor_alive=self.machine.executor is not None, watchdog_ms=watchdog_ms))
+        # The time is omitted, so that a restored node depends on its peers to find an unused generation.
+        origin = Origin(self.pid, self.machine.hardware)
+        self.dispatch(Booted(self.machine.executor is not None, watchdog_ms, origin=origin))
         if armed:
             self._feed()
 

@@ -8,6 +8,7 @@ from heartbeat.events import (
     AddressAnswered,
     AskArbiter,
     DatagramReceived,
+    DurableState,
     Effect,
     Event,
     Paused,
@@ -15,7 +16,7 @@ from heartbeat.events import (
 )
 from heartbeat.messages import ClusterSettings, ViewInstalled, ViewLost
 from heartbeat.node import HeartbeatNode
-from heartbeat.packets import Heartbeat, LastWord, Packet
+from heartbeat.packets import Denied, Heartbeat, LastWord, Packet
 from heartbeat.protocol_timeouts import Timing
 from heartbeat.supervision.events import (
     ToController,
@@ -29,24 +30,28 @@ from lab.simulator.nodes.messaging_base import LayerProcess
 from lab.simulator.tiebreakers import ARBITER, PING_MS
 
 
+def make_core(machine: SimulatedMachine, saved: DurableState) -> HeartbeatNode:
+    """Return a core with the name and settings of this machine."""
+    scenario = machine.cluster.scenario
+    timing = Timing(
+        keepalive_ms=scenario.keepalive_ms,
+        warntime_ms=scenario.warntime_ms,
+        deadtime_ms=scenario.deadtime_ms,
+        initdead_ms=scenario.initdead_ms,
+    )
+    settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
+    third = scenario.third_party
+    ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
+    nodes = tuple(machine.cluster.machines)
+    return HeartbeatNode(machine.name, nodes, timing, settings, saved, ties=ties)
+
+
 class MessagingProcess(LayerProcess[HeartbeatNode]):
     """A simulated heartbeat process that uses the native protocol."""
 
     def __init__(self, machine: SimulatedMachine) -> None:
-        scenario = machine.cluster.scenario
-        timing = Timing(
-            keepalive_ms=scenario.keepalive_ms,
-            warntime_ms=scenario.warntime_ms,
-            deadtime_ms=scenario.deadtime_ms,
-            initdead_ms=scenario.initdead_ms,
-        )
-        settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
-        third = scenario.third_party
-        ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
-        nodes = tuple(machine.cluster.machines)
-        core = HeartbeatNode(machine.name, nodes, timing, settings, machine.disk.heartbeat, ties=ties)
-        super().__init__(machine, core)
-        self._watch = ViewWatch(machine.world, scenario, machine.name)
+        super().__init__(machine, make_core(machine, machine.disk.heartbeat))
+        self._watch = ViewWatch(machine.world, machine.cluster.scenario, machine.name)
         self._worth: object = None
 
     def _begin(self) -> None:
@@ -122,14 +127,21 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
         cluster, kind = self.machine.cluster, type(packet).__name__
         for name, machine in cluster.machines.items():
             if name != self.machine.name and (not to or name in to):
-                cluster.network.datagram(self.machine.name, name, partial(_hand_over, machine, packet), kind)
+                cluster.network.datagram(self.machine.name, name, partial(hand_over, machine, packet), kind)
+            for receive, address in machine.clones.items() if not to or name in to else ():
+                cluster.network.datagram(self.machine.name, address, partial(receive, packet))
 
     def datagram(self, packet: Packet) -> None:
         """Receive a datagram from the network."""
         self.later(0, lambda: self._datagram(packet))
 
     def _datagram(self, packet: Packet) -> None:
-        if not isinstance(packet, LastWord):
+        if not isinstance(packet, Denied) and (rejection := self.core.screen(packet, "", self.world.now)):
+            if rejection.denial is not None and self.core.me is not None:
+                self._to_all(Denied(self.core.me, rejection.denial), (packet.sender.name,))
+            return
+        is_peer = packet.sender.name != self.machine.name and not isinstance(packet, LastWord | Denied)
+        if is_peer and self.core.may_connect_to(packet.sender):
             self._dial(packet.sender)
         self._watch.received(packet)
         self.dispatch(DatagramReceived(packet, "eth0"))
@@ -140,7 +152,8 @@ def _event(event: object) -> Event:
     return event
 
 
-def _hand_over(machine: SimulatedMachine, packet: Packet) -> None:
+def hand_over(machine: SimulatedMachine, packet: Packet) -> None:
+    """Deliver a datagram to a machine's heartbeat process, if it has one."""
     messaging = _messaging(machine)
     if messaging is not None:
         messaging.datagram(packet)

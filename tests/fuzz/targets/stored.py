@@ -27,7 +27,7 @@ def stored_state(data, scratch):
     for name in (state_file.FILE_NAME, "arbiter", storage.ENDED, storage.OPEN, storage.STARTS, last_drill_result.FILE):
         (scratch / name).write_bytes(data)
     with suppress(state_file.StateUnreadable):
-        state_file.read_state(scratch, 1)
+        state_file.read_state(scratch)
     with suppress(ValueError):
         read_arbiter_state(scratch / "arbiter")
     with suppress(version_history.HistoryError):

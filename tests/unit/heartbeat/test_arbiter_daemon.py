@@ -52,7 +52,7 @@ def test_vote_is_persisted_across_restarts(tmp_path: Path) -> None:
     assert "Granted the vote to a (cluster nodes: a b)" in log.getvalue()
 
     again = ArbiterServer("third", path, KEYS, log)
-    assert read_arbiter_state(path).generation == first.sender.generation + 1
+    assert read_arbiter_state(path).generation > first.sender.generation
     node.ask(again)
     answer = node.ask(again)
     assert answer is not None

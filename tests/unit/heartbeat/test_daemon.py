@@ -219,7 +219,7 @@ def test_node_paused_beyond_deadtime_rejoins_as_a_new_incarnation(cluster: tuple
     second.daemon.send_signal(signal.SIGCONT)
     wait_for("a view of both", lambda: first.in_view_with("node1", "node2"))
     after = wait_for("a view of both there too", lambda: second.in_view_with("node1", "node2"))
-    assert after.generation == before.generation + 1
+    assert after.generation > before.generation
     lost_then_joined = re.compile(r"^ViewLost.*^ViewInstalled", re.MULTILINE | re.DOTALL)
     wait_for("the controller knows both", lambda: lost_then_joined.search(second.told()))
 
@@ -253,7 +253,7 @@ def test_killed_heartbeat_restarts_after_its_old_children_exit(
     second.start()
     after = wait_for("a view of both", lambda: second.in_view_with("node1", "node2"))
     assert before is not None
-    assert after.generation == before.generation + 1
+    assert after.generation > before.generation
     wait_for("lrmd, crmd, and who speaks for it after its death", lambda: len(second.pids()) == 4)
     wait_for("a view of both there too", lambda: first.in_view_with("node1", "node2"))
 
@@ -279,7 +279,7 @@ def test_a_node_whose_heartbeat_was_killed_is_waited_for_until_its_executor_has_
     wait_for("it is empty", lambda: "NodesEmptying(nodes=())" in first.told())
     after = wait_for("a view of both", lambda: second.in_view_with("node1", "node2"))
     assert before is not None
-    assert after.generation == before.generation + 1
+    assert after.generation > before.generation
     assert "network.refused" not in first.log()
 
 

@@ -47,7 +47,7 @@ def test_old_cluster_files_are_backed_up_and_membership_counters_are_kept(machin
     assert (machine.state / "secrets/db/password").stat().st_mode & 0o777 == 0o600
     assert not machine.cib.exists()
     assert (machine.config / "resource.d/mine").exists()
-    assert read_state(machine.state, 0) == DurableState(7, 9, ())
+    assert read_state(machine.state) == DurableState(7, 9, ())
     kept = entrance.commit()
     assert [(Path(place) / name).read_text() for place, name in zip(kept, ("ha.cf", "cib/cib.xml"), strict=True)] == [
         "old",
