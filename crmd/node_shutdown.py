@@ -65,6 +65,7 @@ class NodeShutdown:
         self._leaves: tuple[LeftResource, ...] = ()
         """The resources in the most recently written left-running mark."""
         self._reported_progress = ""
+        self._was_dc = False
 
     def cancel(self) -> None:
         """Cancel the shutdown request because the heartbeat daemon that sent it has died."""
@@ -161,6 +162,7 @@ class NodeShutdown:
         stored that record. It prevents them from starting those resources a second time.
         """
         scores = self._cib.transient(self._me)
+        self._was_dc = by.dc == self._me
         self._leaves = tuple(
             LeftResource(name, promoted, scores.get(promotion_score_name(name), ""))
             for name, promoted in self._node.active.services()
@@ -222,7 +224,7 @@ class NodeShutdown:
 
     def stop_ready_message(self, view: int) -> StopReady:
         """Return the final message to the cluster stack, which lists the resources that may still run on this node."""
-        return StopReady(self.left_running, view, self._node.active.awaited())
+        return StopReady(self.left_running, view, self._node.active.awaited(), self._was_dc)
 
     def _answer(self, by: LetGo, answer: OrderDone) -> None:
         if by.key:

@@ -287,6 +287,8 @@ class StopReady(msgspec.Struct, frozen=True, tag=True):
     """The number of the view whose members have recorded the resources in `leave`."""
     awaited: tuple[str, ...] = ()
     """The guests that may still migrate here, since a hypervisor completes a migration without the cluster."""
+    was_dc: bool = False
+    """Whether this node directed its own shutdown, so that the members depend on its last messages."""
 
 
 class StopWaits(msgspec.Struct, frozen=True, tag=True):

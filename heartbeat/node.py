@@ -101,6 +101,7 @@ from ipc.timers import SetTimer, TimerFired
 
 HEARTBEAT_TIMER = "heartbeat.next"
 GOODBYE_TIMER = "node.goodbye"
+FLUSH_TIMER = "node.flush"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
@@ -135,6 +136,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._session: Session | None = None
         self._announcer = Announcer(self._me, timing)
         self._goodbyes_left = 0
+        self._flush_until = 0
+        """The time until which a leaving DC waits for the acknowledgement of its last messages."""
+        self._was_dc = False
         self._noted: set[Member | str] = set()
         self._strangers = IncompatiblePeers()
         self._admission.quiet_ms, self._admission.deadtime_ms = timing.quiet_ms, timing.deadtime_ms
@@ -301,6 +305,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             return [*self._promises.retry()]
         if name.startswith(DRAIN_TIMERS):
             return [*self._draining.expire(name.removeprefix(DRAIN_TIMERS))]
+        if name == FLUSH_TIMER:
+            return self._leave("this node left the cluster", now)
         if self._lifecycle is Lifecycle.BEGINNING:
             return []
         if name in (HEARTBEAT_TIMER, EARLY_TIMER) and self._membership.is_overdue(now):
@@ -365,6 +371,16 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     def _readiness_changed(self, now: Milliseconds) -> list[Effect]:
         return self._membership_effects(self._membership.set_ready(self._is_ready, now), now)
+
+    def _leave(self, reason: str, now: Milliseconds) -> list[Effect]:
+        """Leave once the members have the DC's last CIB updates, or after deadtime.
+
+        The announcement is a datagram and can overtake them. The next DC would miss this node's stops and fence it.
+        """
+        self._flush_until = self._flush_until or now + self._timing.deadtime_ms
+        if self._was_dc and self._session is not None and not self._session.is_delivered and now < self._flush_until:
+            return [SetTimer(FLUSH_TIMER, Milliseconds(now + self._timing.resend_ms))]
+        return super()._leave(reason, now)
 
     def _announce_leave(self, now: Milliseconds) -> list[Effect]:
         withdrawal = self._membership_effects(self._membership.leave(now), now)
@@ -588,6 +604,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     ) -> list[Effect]:
         if isinstance(message, StopReady):
             self._stop_ready(message)
+            self._was_dc |= message.was_dc
         match message:
             case Transmit(to, view, payload):
                 return self._run_session(SendPayload(to, view, payload), now)

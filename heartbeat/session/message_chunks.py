@@ -45,6 +45,11 @@ class OutboundStream:
         self._queued_bytes += len(payload)
         return True
 
+    @property
+    def is_delivered(self) -> bool:
+        """Whether the peer has acknowledged all messages."""
+        return not (self._queue or self._kept)
+
     def can_send(self) -> bool:
         """Return whether a chunk must be retransmitted, or new data fits into the send window."""
         return self._resend > 0 or (bool(self._queue) and self._kept_bytes < WINDOW_BYTES)

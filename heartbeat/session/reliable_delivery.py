@@ -105,6 +105,11 @@ class Session:
             self._send_turn((peer,), now, effects)  # the others have nothing to send, or wait for their turn
         return effects
 
+    @property
+    def is_delivered(self) -> bool:
+        """Whether the members of the current view have acknowledged all messages."""
+        return all(peer.outbound.is_delivered for peer in self._peers.values() if self._is_member(peer.member))
+
     # links
 
     def _link_up(self, member: Member, link: int, effects: list[SessionEffect]) -> None:
