@@ -14,6 +14,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from ocf.lib.netlink import Kernel
+
 _BROADCAST = b"\xff" * 6
 _NOBODY = bytes(6)
 _ETHERTYPE_ARP = 0x0806
@@ -101,7 +103,10 @@ class ArpAnnouncer:
 
 
 def probe_address(station: AddressBinding, wait_ms: int) -> str | None:
-    """Send an ARP probe (RFC 5227) and return the MAC address of the host that uses the IP, or None on timeout."""
+    """Send an ARP probe (RFC 5227) and return the MAC address of another host that uses the IP, or None on timeout.
+
+    By default, Linux answers for a local address on every interface, so replies from local interfaces are ignored.
+    """
     target_ip = socket.inet_aton(station.ip)
     deadline = time.monotonic() + wait_ms / 1000
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(_ETHERTYPE_ARP)) as packet:
@@ -114,9 +119,14 @@ def probe_address(station: AddressBinding, wait_ms: int) -> str | None:
             if len(answer) < _FRAME_BYTES or answer[6:12] == station.mac:
                 continue
             sender, sender_ip, _, _ = _BODY.unpack_from(answer, _HEADER.size)
-            if sender_ip == target_ip:
+            if sender_ip == target_ip and not _is_local(sender):
                 return str(sender.hex(":"))
     return None
+
+
+def _is_local(mac: bytes) -> bool:
+    with Kernel() as kernel:
+        return mac in kernel.own_macs()
 
 
 def _advertisement(station: AddressBinding) -> bytes:

@@ -229,6 +229,10 @@ class Kernel:
         found = [each for each in self._kernel.request(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
         return [each.get_attr("IFA_LOCAL") or each.get_attr("IFA_ADDRESS") for each in found]
 
+    def own_macs(self) -> set[bytes]:
+        """Return the MAC addresses of all interfaces."""
+        return {self._interface(link).mac for link in self._kernel.request(_GET_LINK, _DUMP, ifinfmsg())}
+
     def interface(self, name: str) -> KernelInterface | None:
         """Return the interface with this name or alternative name, or None."""
         question = ifinfmsg()

@@ -304,6 +304,21 @@ def test_virtual_ip_failures_have_an_exit_reason(tmp_path: Path) -> None:
     in_namespaces(tmp_path, body)
 
 
+@pytest.mark.parametrize("ip", ["10.11.0.9", "fd00:11::9"])
+def test_a_second_local_interface_is_not_a_duplicate(tmp_path: Path, ip: str) -> None:
+    agent = AgentName("ocf", "pacekeeper", "IPaddr2")
+
+    async def body(node: ExecutorProcess) -> None:
+        inside(node, f"ip address add {ip} dev lo")  # as on an LVS real server
+        inside(node, "ip link add one type veth peer name two")
+        for name in ("one", "two"):
+            inside(node, f"ip link set {name} up")
+        result = await node.run(agent, "start", {"ip": ip, "nic": "one", "run_arping": "true"})
+        assert (result.exit_code, result.exit_reason) == (OcfExit.OK, "")
+
+    in_namespaces(tmp_path, body)
+
+
 def test_run_arping_detects_a_duplicate_address(tmp_path: Path) -> None:
     agent = AgentName("ocf", "pacekeeper", "IPaddr2")
 
