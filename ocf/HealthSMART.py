@@ -14,8 +14,15 @@ from ocf.lib.durations import seconds
 from ocf.lib.missing_packages import fail_not_installed
 
 _VERDICT = re.compile(r"^SMART (?:overall-health self-assessment test result|Health Status): (\S+)", re.MULTILINE)
-_TEMPERATURE = re.compile(r"^(?:194(?: +\S+){8}|Temperature:|Current Drive Temperature:) +(-?[0-9]+)", re.MULTILINE)
+_TEMPERATURE = re.compile(
+    r"^(?:194(?: +\S+){8}|(?P<nvme>Temperature:)|(?P<scsi>Current Drive Temperature:)) +(?P<degrees>-?[0-9]+)",
+    re.MULTILINE,
+)
 """The temperature in smartctl's output for ATA, NVMe and SCSI drives."""
+_NVME_LIMIT = re.compile(r"^Warning +Comp\. Temp\. Threshold: +([1-9][0-9]*)", re.MULTILINE)
+_USUAL_NVME_LIMIT = 70
+_PLAUSIBLE = range(-127, 255)
+"""Values outside this range, such as -128, 255 or 0 kelvin, stand for a missing sensor."""
 
 
 def _drives(call: Call) -> list[list[str]]:
@@ -44,8 +51,12 @@ def _colour(call: Call, report: str) -> str | None:
         return "red"
     if temperature is None:
         return "green"
-    degrees = int(temperature[1])
-    margin = min(degrees - call.number("temp_lower_limit"), call.number("temp_upper_limit") - degrees)
+    degrees, highest = int(temperature["degrees"]), call.number("temp_upper_limit")
+    if degrees not in _PLAUSIBLE or (temperature["scsi"] and degrees == 0):  # RAID volumes and virtual disks report 0
+        return "green"
+    if temperature["nvme"] and not call.is_set("temp_upper_limit"):
+        highest = int(limit[1]) if (limit := _NVME_LIMIT.search(report)) else _USUAL_NVME_LIMIT
+    margin = min(degrees - call.number("temp_lower_limit"), highest - degrees)
     return "red" if margin < 0 else "yellow" if margin < call.number("temp_warning") else "green"
 
 
@@ -54,7 +65,8 @@ def _update(call: Call) -> Exit:
     if shutil.which(program) is None:
         fail_not_installed(f"{program} is not installed", "smartmontools")
     reports = {
-        " ".join(drive): call_timeouts.run([program, "-H", "-A", *drive], call.limit_s / 2) for drive in _drives(call)
+        " ".join(drive): call_timeouts.run([program, "-H", "-c", "-A", *drive], call.limit_s / 2)
+        for drive in _drives(call)
     }
     colours = {drive: _colour(call, report.output) for drive, report in reports.items()}
     # An unreadable drive must neither hide the failure of another drive, nor count as healthy.
@@ -91,7 +103,7 @@ AGENT = Agent(
         Parameter(
             "temp_upper_limit",
             "Highest temperature",
-            "Degrees Celsius above which the node is red.",
+            "Degrees Celsius above which the node is red. If unset, NVMe drives use their own warning threshold.",
             "integer",
             "60",
             reloadable=True,

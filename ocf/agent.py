@@ -107,6 +107,10 @@ class Call:
             value = self._environ.get(f"OCF_RESKEY_{declared.former}", value)
         return value if value is not None else declared.default or ""
 
+    def is_set(self, name: str) -> bool:
+        """Return whether the configuration gives a parameter a value."""
+        return bool(self._environ.get(f"OCF_RESKEY_{name}"))
+
     def number(self, name: str) -> int:
         """Return a parameter as an integer. Raise AgentError if the value is invalid."""
         value = self.text(name)

@@ -35,8 +35,8 @@ def test_cpu_limits(published, tmp_path, monkeypatch, idle, iowait, colours):
 @pytest.mark.parametrize(
     ("reports", "code", "colour"),
     [
-        ([PASSED + "Temperature:        58 Celsius", "SMART Health Status: OK"], Exit.OK, "yellow"),
-        ([PASSED + "Temperature:        58 Celsius", PASSED.replace("PASSED", "FAILED!")], Exit.OK, "red"),
+        ([PASSED + "Temperature:        68 Celsius", "SMART Health Status: OK"], Exit.OK, "yellow"),
+        ([PASSED + "Temperature:        68 Celsius", PASSED.replace("PASSED", "FAILED!")], Exit.OK, "red"),
         (["open failed", "SMART Health Status: OK\nCurrent Drive Temperature:     70 C"], Exit.NOT_INSTALLED, "red"),
         ([PASSED, "open failed"], Exit.NOT_INSTALLED, None),
     ],
@@ -47,6 +47,25 @@ def test_worst_drive_decides_and_a_stop_keeps_the_result(published, monkeypatch,
     given = {"drives": "/dev/a /dev/b", "smartctl": "/bin/true"}
     assert [call(HealthSMART.AGENT, action, given).code for action in ("start", "stop")] == [code, Exit.OK]
     assert published == ([(colour,)] if colour else [])
+
+
+@pytest.mark.parametrize(
+    ("report", "given", "colour"),
+    [
+        ("Current Drive Temperature:     0 C\nDrive Trip Temperature:        0 C", {}, "green"),
+        ("Current Drive Temperature:     255 C", {}, "green"),
+        ("Current Drive Temperature:     1 C", {}, "yellow"),
+        ("Temperature:    -273 Celsius", {}, "green"),
+        ("Temperature:    62 Celsius", {}, "green"),
+        ("Temperature:    62 Celsius", {"temp_upper_limit": "60"}, "red"),
+        ("Warning  Comp. Temp. Threshold:     82 Celsius\nTemperature:    75 Celsius", {}, "green"),
+        ("Warning  Comp. Temp. Threshold:     82 Celsius\nTemperature:    83 Celsius", {}, "red"),
+    ],
+)
+def test_missing_sensors_and_nvme_limits(published, monkeypatch, report, given, colour):
+    monkeypatch.setattr(call_timeouts, "run", lambda *_: call_timeouts.CommandExit(0, PASSED + report))
+    assert call(HealthSMART.AGENT, "start", {"smartctl": "/bin/true", **given}).code == Exit.OK
+    assert published == [(colour,)]
 
 
 @pytest.mark.parametrize(
