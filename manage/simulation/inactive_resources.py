@@ -37,6 +37,8 @@ class InactiveReason(Struct, frozen=True):
     """The ID of another queried resource that blocks this one, if any."""
     is_intended: bool = False
     """Whether the cause is a requested stop, a ban, standby, maintenance or a ticket, here or in a dependency."""
+    retry: str = ""
+    """When a failed start is retried, or why it is not."""
 
 
 def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, InactiveReason]:
@@ -64,11 +66,12 @@ def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, Inacti
             text = ""
         behind = _blocking_resource(name, part, views, parts_of)
         found[name] = InactiveReason(
-            (text or describe_causes(part)) + (f"; {part.retry.text}" if part.retry else ""),
+            text or describe_causes(part),
             ways[0] if len(ways) == 1 else None,
             kind,
             behind,
             _is_intended(cluster, part, intended),
+            part.retry.text if part.retry else "",
         )
     return found
 

@@ -168,9 +168,7 @@ def _on_node(reason: Reason, identifier: str) -> str:
 
 
 def _part_lines(part: PartView) -> list[str]:
-    lines = [f"{_headline(part)}."]
-    if part.retry is not None:
-        lines.append(f"{part.retry.text[0].upper()}{part.retry.text[1:]}.")
+    lines = [f"{_headline(part)}.", *_retry_lines(part)]
     if part.promotion is not None and part.verdict not in ("promotes", "demotes"):
         does = "It is promoted" if part.role == "Promoted" else "It is not promoted"
         lines.append(f"{does} because {cause(part.promotion, part.id)}.")
@@ -183,6 +181,10 @@ def _part_lines(part: PartView) -> list[str]:
     for action in part.actions:
         lines += _action_lines(action, part.id)
     return lines
+
+
+def _retry_lines(part: PartView) -> list[str]:
+    return [f"{part.retry.text[0].upper()}{part.retry.text[1:]}."] if part.retry else []
 
 
 def _anywhere(reasons: list[Reason]) -> list[Reason]:
@@ -281,7 +283,7 @@ def _single_node_lines(explanation: Explanation) -> list[str]:
         if view is None:
             lines.append(f"{part.id} was not considered for {node}.")
             continue
-        lines.append(_node_answer(part, view))
+        lines += [_node_answer(part, view), *_retry_lines(part)]
         lines += _remedies(_reasons_on_node(part), part.id, "  ")
         lines += _node_lines(view, part.id)
         for action in part.actions:

@@ -106,7 +106,7 @@ def _describe_stopped(
     way = reason.remedy or show_reason(root)
     if failure is not None and any(line not in failure.reason for line in failure.error_lines):
         way = show_failures(root)
-    return idle(state, f"{reason.text}{first}", way, reason.kind)
+    return idle(f"{state} ({reason.retry})" if reason.retry else state, f"{reason.text}{first}", way, reason.kind)
 
 
 def show_reason(resource: str) -> Remedy:

@@ -452,7 +452,8 @@ class _RecoveryForecast:
         if any(each.found.blocked and not is_blocked_multiply_active(each) for each in absent):
             return replace(service, text="is blocked and needs attention")
         if retry := self._next_retry(needed):
-            return replace(service, text=f"is down ({retry.text})")
+            # Each retry overwrites the history entries that show when the outage began.
+            return replace(service, text=f"is down ({retry.text})", since=0)
         is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
         return replace(
             service, text=f"is {'not promoted on any node' if is_unpromoted else 'down'} and needs attention"
