@@ -21,9 +21,11 @@ import msgspec
 
 from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
+from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from host.health.cluster_directories import ALSO_REPORTED_BY_DAEMON, about_cluster_disks
 from host.health.filesystem_checks import about_disks
+from host.health.network_managers import about_network_managers
 from host.health.remote_node_port_check import about_port
 from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
@@ -46,7 +48,7 @@ from manage.status.health_finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.stopped_resources import listed
 from ocf.agent import Exit
 from ocf.lib import arp
-from ocf.lib.netlink import Kernel
+from ocf.lib.netlink import Kernel, KernelInterface
 from pengine.constants import CLONE, PRIMITIVE, STOPPED
 from pengine.explain.service_availability import ADDRESSES
 from pengine.local_timezone import process_zone
@@ -203,6 +205,8 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
         stations = [
             station for each, probe in single if node in each.found.running_on for station in _station(kernel, probe)
         ]
+        hosted = [probe for each, probe in probes if not node.is_remote_kind or node in each.found.running_on]
+        interfaces = _address_interfaces(kernel, hosted)
     with ThreadPoolExecutor(PARALLEL_NODES_MAX * 4) as pool:
         ports = pool.map(
             lambda each: about_port(*each), () if node.is_remote_kind else _disconnected(document, cluster)
@@ -210,6 +214,8 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
         yield from map(Observation, filter(None, pool.map(lambda each: _used_elsewhere(*each), stations)))
         yield from map(Observation, filter(None, ports))
     yield from map(Observation, _disabled_at_boot(node))
+    for interface, resources in interfaces.items():
+        yield from map(Observation, about_network_managers(interface, sorted(resources)))
     # A remote node reads masked parameters, with which an agent must not log in to a service.
     absent = [
         probe for each, probe in single if node not in each.found.running_on and MASK not in probe.parameters.values()
@@ -264,6 +270,22 @@ def _in_hosts(names: Sequence[str]) -> dict[str, str]:
 
 
 # addresses
+
+
+def _address_interfaces(kernel: Kernel, probes: list[Operation]) -> dict[KernelInterface, set[str]]:
+    """Return the virtual IP resources by the interface that has their address, or would get it in a failover."""
+    found: dict[KernelInterface, set[str]] = {}
+    for probe in probes:
+        if probe.agent.type not in ADDRESSES or probe.parameters.get("network_namespace"):
+            continue
+        ip, _, zone = probe.parameters.get("ip", probe.parameters.get("ipv6addr", "")).partition("%")
+        with suppress(ValueError, OSError):
+            name = probe.parameters.get("nic", "").partition(":")[0] or zone
+            if not name and (route := kernel.route_to(ip)):
+                name = route.interface
+            if name and (interface := kernel.interface(name)):
+                found.setdefault(interface, set()).add(base_name(probe.resource))
+    return found
 
 
 def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.AddressBinding]]:
