@@ -16,6 +16,7 @@ from crmd.client_errors import ClientError, NotConnected
 from crmd.messages import (
     ApplyCib,
     AskClusterState,
+    AskDisks,
     AskMessaging,
     ChangeFiles,
     CheckFencing,
@@ -28,6 +29,7 @@ from crmd.messages import (
     ClusterState,
     ConfirmFenced,
     DevicesQueried,
+    Disks,
     Divergence,
     Divergences,
     Done,
@@ -295,6 +297,10 @@ class Client:
     def messaging(self) -> Status:
         """Return the status of this node's cluster stack, including votes and links."""
         return self._ask(AskMessaging, Messaging).status
+
+    def disks(self) -> Disks:
+        """Return this node's SBD and DRBD status."""
+        return self._ask(AskDisks, Disks)
 
     def run(self, node: str, words: Sequence[str], given: bytes, timeout_ms: int, out: BinaryIO) -> Output:
         """Run a command on a member and write its output to `out`. Requires root. See `RunCommand`."""

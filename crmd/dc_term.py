@@ -262,7 +262,9 @@ class DcTerm:
             names = {entry.resource for entry in self._cib.history(node)}
             return sum(runs(self._cib.history(node, name)) for name in names)
 
-        return fencing_delay_ms(members.quorum, members.names, self._me, target, running_on)
+        return fencing_delay_ms(
+            members.quorum, members.names, self._me, target, running_on, members.settings.deadtime_ms
+        )
 
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
         asked = FencingOrigin(dc.term, effect.number, effect.origin, effect.asker)

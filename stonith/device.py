@@ -57,6 +57,11 @@ class Device(msgspec.Struct, frozen=True):
         """Whether the device only waits for a node to report that it is writing a crash dump, as fence_kdump does."""
         return self.agent == "fence_kdump"
 
+    @property
+    def is_sbd(self) -> bool:
+        """Whether the device fences by writing a message to SBD disks."""
+        return self.agent in ("fence_sbd", "external/sbd")
+
     def command(self, action: AgentAction) -> str:
         """Return the action name to pass to the agent, applying overrides such as pcmk_off_action."""
         return self.configured_command(action) or action
@@ -89,9 +94,18 @@ class Device(msgspec.Struct, frozen=True):
 
     def delay_ms(self, target: str, chance: Chance) -> int:
         """How long to wait before `target` is fenced: the base, and a random part up to pcmk_delay_max."""
-        base = self.delay_base_ms(target)
-        longest = interval_ms_or(self.parameters.get("pcmk_delay_max"))
+        base, longest = self.delay_range_ms(target)
         return base + (chance.randint(0, longest - base) if longest > base else 0)
+
+    def delay_range_ms(self, target: str) -> tuple[int, int]:
+        """Return the shortest and the longest result of `delay_ms`."""
+        base = self.delay_base_ms(target)
+        return base, max(base, interval_ms_or(self.parameters.get("pcmk_delay_max")))
+
+    @property
+    def agent_delay_ms(self) -> int:
+        """How long the agent itself waits before it fences."""
+        return interval_ms_or(self.parameters.get("delay"))
 
     def delay_base_ms(self, target: str) -> int:
         """The fixed delay before `target` is fenced.

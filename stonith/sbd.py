@@ -6,6 +6,7 @@ import re
 import shlex
 from collections.abc import Mapping
 
+from cib.values.scalars import interval_ms_or, is_true
 from ipc.system.linux_distribution import this_family
 
 SETTINGS = f"{this_family().settings}/sbd"
@@ -56,6 +57,12 @@ def disks_of(settings: Mapping[str, str]) -> tuple[str, ...]:
 def has_automatic_timing(settings: Mapping[str, str]) -> bool:
     """Return whether Pacekeeper maintains the start delay, the fencing delays and the fencing timeout."""
     return settings.get(TIMING) == "auto"
+
+
+def start_delay_of(settings: Mapping[str, str], msgwait_s: int) -> int:
+    """Return how many seconds sbd waits before it starts. For sbd, `yes` and `1` mean msgwait."""
+    value = settings.get(START_DELAY)
+    return msgwait_s if is_true(value) else interval_ms_or(value) // 1000
 
 
 def timeouts_in(dump: str) -> dict[str, int]:

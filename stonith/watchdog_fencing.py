@@ -5,13 +5,7 @@ from __future__ import annotations
 from ipc.time_units import Milliseconds
 from stonith.device import is_same_node
 from stonith.events import DevicesChanged, WatchdogPromise
-
-FACTOR = 2
-"""A node is down this many watchdog timeouts after a majority continued without it.
-
-It stops feeding within half a timeout and resets one timeout later. The rest is a margin for a late device and clock
-drift.
-"""
+from stonith.timeline import watchdog_wait_ms
 
 
 class NotCertain(Exception):
@@ -53,11 +47,11 @@ class WatchdogFencing:
 
     def is_timeout_too_short(self, promise: WatchdogPromise) -> bool:
         """Return whether fencing-watchdog-timeout is too short for a node's watchdog and is therefore overridden."""
-        return 0 < self._wanted_ms < FACTOR * promise.watchdog_ms
+        return 0 < self._wanted_ms < watchdog_wait_ms(self._wanted_ms, promise.watchdog_ms)
 
     def down_at(self, target: str, incarnation: int) -> Milliseconds:
         """Return the time at which a lost node has certainly reset itself. Raises NotCertain."""
         found = self.promised(target, incarnation)
         if found.without_since is None:
             raise NotCertain("watchdog fencing requires a majority in a cluster of at least three nodes")
-        return Milliseconds(found.without_since + max(self._wanted_ms, FACTOR * found.watchdog_ms))
+        return Milliseconds(found.without_since + watchdog_wait_ms(self._wanted_ms, found.watchdog_ms))

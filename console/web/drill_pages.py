@@ -32,7 +32,7 @@ from ipc import exit_codes
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.common.tool_error import Failure
 from manage.drill import forecast_output
-from manage.drill.forecast_inputs import Evidence, with_ha_cf
+from manage.drill.forecast_inputs import Evidence, with_disks, with_ha_cf
 
 PLACE = "/drill"
 FRESH_S = 10.0
@@ -152,4 +152,6 @@ async def _gathered(feed: ClusterFeed) -> tuple[Evidence, Drilled | None]:
 
     nights = await asyncio.gather(*map(ask, feed.members))
     found = Evidence(tuple(starts), tuple(checks), (), status, status.deadtime_ms if status else 0)
-    return await asyncio.to_thread(with_ha_cf, found), newest_drill(nights, int(time.time()))
+    return await asyncio.to_thread(with_ha_cf, with_disks(found, await feed.disks())), newest_drill(
+        nights, int(time.time())
+    )

@@ -9,16 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from heartbeat.messages import Quorum
-
-FENCING_DELAY_MS = 5000
-"""The default delay, which is longer than most devices need.
-
-`pcmk_delay_base` and `priority-fencing-delay` replace it.
-"""
+from stonith.timeline import race_delay_ms, race_winner
 
 
 def fencing_delay_ms(
-    quorum: Quorum, members: Collection[str], me: str, target: str, running_on: Callable[[str], int]
+    quorum: Quorum, members: Collection[str], me: str, target: str, running_on: Callable[[str], int], deadtime_ms: int
 ) -> int:
     """Return how long to wait before fencing `target`, so that the nodes of a split two-node cluster do not fence each
     other at once.
@@ -27,5 +22,4 @@ def fencing_delay_ms(
     """
     if quorum.expected != 2 or quorum.basis != "two_node" or quorum.undisputed or target in members:
         return 0
-    mine, its = running_on(me), running_on(target)
-    return FENCING_DELAY_MS if (-its, target) < (-mine, me) else 0
+    return race_delay_ms(deadtime_ms) if race_winner((me, target), running_on) == target else 0

@@ -23,7 +23,6 @@ from manage.actions.sbd import (
     SbdDaemon,
     configured_disks,
     longest_wait,
-    power_timeout_for,
     query_sbd_daemons,
     read_timeouts,
     read_uuids,
@@ -42,6 +41,7 @@ from stonith.sbd import (
     crashdump_timeout,
     shortest_msgwait,
 )
+from stonith.timeline import power_timeout_for
 
 Headers = Mapping[str, Mapping[str, int]]
 """The timeouts on each disk."""
@@ -67,6 +67,7 @@ def health(session: ShellSession, arguments: list[str]) -> None:
             daemons = query_sbd_daemons(nodes)
         headers = read_timeouts(reader_of(nodes), configured_disks(daemons))
         sbd_timing.check_long_timeout(session, daemons, longest_wait(headers), fix=bool(arguments))
+        sbd_timing.warn_about_delays(session, daemons, longest_wait(headers))
         for notice in mixed_naming_notices(read_copy(session.backend)):
             session.info(notice)
         is_safe, problems = report_problems(session, daemons, headers), list(_gaps(session, daemons, headers))
@@ -119,6 +120,7 @@ def _fix(session: ShellSession, daemons: list[SbdDaemon]) -> None:
     if _dumps_without_watchdog(read_copy(session.backend), daemons):
         edit(session.backend, lambda copy: sbd_fence_devices.set_on_all(copy, "crashdump", ""))
         session.info("the crashdump parameter was removed from the SBD fence devices")
+    sbd_timing.shorten_delays(session, daemons)
     sbd_timing.update(session)
 
 
@@ -150,7 +152,7 @@ def _gaps(session: ShellSession, daemons: list[SbdDaemon], headers: Headers) -> 
         yield f"fencing times out before an SBD message counts as delivered: {FIX}"
     if _dumps_without_watchdog(copy, reached):
         yield f"fencing requests a crash dump, but crashdump-watchdog-timeout is not set: {FIX}"
-    yield from sbd_timing.outdated(session, daemons, longest_wait(headers))
+    yield from sbd_timing.missing_settings(session, daemons, longest_wait(headers))
 
 
 def warn_about_settings(session: ShellSession, daemons: list[SbdDaemon]) -> None:
@@ -160,6 +162,7 @@ def warn_about_settings(session: ShellSession, daemons: list[SbdDaemon]) -> None
         try:
             for text in chain(_msgwait_problems(daemons, headers), _gaps(session, daemons, headers)):
                 session.warning(text)
+            sbd_timing.warn_about_delays(session, daemons, longest_wait(headers))
         except Failure as error:
             session.warning(f"the SBD settings could not be checked: {error.text}")
 
@@ -235,6 +238,6 @@ def _check_fence_devices(
     if sbd_fence_devices.is_fencing_timeout_short(copy, wait):
         session.warning(
             f"stonith-timeout is too short, because SBD fencing takes {wait} s: run 'crm configure "
-            f"property stonith-timeout={wait * 6 // 5}s'"
+            f"property stonith-timeout={power_timeout_for(wait)}s'"
         )
     return safe

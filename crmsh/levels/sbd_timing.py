@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -12,37 +10,32 @@ from pathlib import Path
 from cib.configuration import voters
 from crmsh.levels.cluster_lock import locked
 from crmsh.levels.command_framework import CommandError, ShellSession
-from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync.timeouts import configured_token_ms, read_timeouts
-from host.corosync import local_corosync
+from host.health.sbd_delay_checks import about_delays, read_layout
 from host.install import sbd_unit
-from ipc.files.node_directories import NodeDirectories
 from manage.actions import sbd, sbd_delays
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_file
 from manage.actions.run_on_nodes import command_error_text, known_nodes, put_file
-from manage.actions.sbd_delays import Layout
 from manage.actions.sbd_fence_devices import sbd_devices
 from manage.actions.shared_disks import TIMEOUT_S, outputs
 from manage.common.tool_error import Failure
-from stonith.sbd import SETTINGS, START_DELAY, TIMING, has_automatic_timing, read_settings, with_settings
+from manage.configuration.fencing_timeline import timeline_of
+from stonith.sbd import (
+    SETTINGS,
+    START_DELAY,
+    TIMING,
+    has_automatic_timing,
+    read_settings,
+    start_delay_of,
+    with_settings,
+)
+from stonith.timeline import Layout
 
 FIX = "run 'crm cluster health sbd --fix'"
 
 
 def _layout(session: ShellSession) -> Layout:
-    is_pair = len(voters(session.backend.parsed())) == 2
-    if local_corosync.is_engine():
-        root = local_corosync.read_root()
-        with local_corosync.conf_errors_as_failure():
-            # Like crmsh, leave out the time that Corosync adds for each further node.
-            timeouts = read_timeouts(root)
-            detection_ms = timeouts.deadtime_ms * configured_token_ms(root) // timeouts.token_ms
-        return Layout(math.ceil(detection_ms / 1000), is_pair and not root.below("quorum.device"))
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
-    if config is None:
-        raise CommandError("cannot read the deadtime from ha.cf: run 'heartbeat check'")
-    return Layout(math.ceil(config.deadtime / 1000), is_pair and config.arbiter is None)
+    return read_layout(session.backend.parsed())
 
 
 def _is_automatic(session: ShellSession, daemons: list[sbd.SbdDaemon]) -> bool:
@@ -55,14 +48,47 @@ def _described(value: str) -> str:
     return f"set to {value}" if value else "removed"
 
 
-def outdated(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int) -> list[str]:
-    """Return a sentence for each setting that `update` would change."""
+def missing_settings(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int) -> Iterator[str]:
+    """Yield a sentence for each automatic setting that does not even allow for msgwait."""
     if not (msgwait_s and _is_automatic(session, daemons)):
-        return []
-    copy, layout = read_copy(session.backend), _layout(session)
-    changes = sbd_delays.adjust(copy, layout, msgwait_s)
-    changes |= _start_delay_change(daemons, sbd_delays.start_delay_s(copy, layout, msgwait_s))
-    return [f"{name} should be {_described(value)}: {FIX}" for name, value in changes.items()]
+        return
+    document = session.backend.parsed()
+    timeline = timeline_of(document, _layout(session), msgwait_s)
+    if timeline.timeout_ms < 1000 * timeline.shortest_sbd_timeout_s:
+        yield f"fencing-timeout should be set to {timeline.sbd_timeout_s}s: {FIX}"
+    short = [each for each in daemons if start_delay_of(each.settings, msgwait_s) < msgwait_s]
+    for name, value in _start_delay_change(short, timeline.start_delay_s(voters(document))).items():
+        yield f"{name} should be set to {value}: {FIX}"
+
+
+def warn_about_delays(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int) -> None:
+    """Print the findings of `crm cluster health` about the delays, and report a needlessly long start delay."""
+    document, reached = session.backend.parsed(), [each for each in daemons if not each.problem]
+    try:
+        timeline = timeline_of(document, _layout(session), msgwait_s)
+    except Failure as error:
+        session.warning(f"the SBD delays were not checked: {error.text}")
+        return
+    nodes_by_text: dict[str, list[str]] = {}
+    for daemon in reached:
+        for found in about_delays(timeline, voters(document), daemon.node, daemon.settings):
+            text = found.remedy.after(found.text) if found.remedy else found.text
+            nodes_by_text.setdefault(text, []).append(daemon.node)
+    for text, nodes in nodes_by_text.items():
+        session.warning(text.replace("{}", ", ".join(nodes), 1))
+    if msgwait_s and _is_automatic(session, daemons):
+        wanted_s = timeline.start_delay_s(voters(document))
+        late = [each for each in reached if start_delay_of(each.settings, msgwait_s) > wanted_s]
+        for name in _start_delay_change(late, wanted_s):
+            session.warning(f"{name} is longer than the recommended {wanted_s} s, which delays each boot: {FIX}")
+
+
+def shorten_delays(session: ShellSession, daemons: list[sbd.SbdDaemon]) -> None:
+    """Replace the fencing delays of version 1.0.0 if the timing is automatic. Call `update` afterwards."""
+    if _is_automatic(session, daemons):
+        shorten = partial(sbd_delays.shorten_race_delays, layout=_layout(session))
+        for name, value in edit(session.backend, shorten).items():
+            session.info(f"{name} was {_described(value)}")
 
 
 def check_long_timeout(session: ShellSession, daemons: list[sbd.SbdDaemon], msgwait_s: int, *, fix: bool) -> None:
@@ -96,8 +122,6 @@ def update(session: ShellSession, previous_msgwait_s: int = 0) -> None:
     _write_start_delay(nodes, delay_s)
     for name, value in (changes | _start_delay_change(daemons, delay_s)).items():
         session.info(f"{name} was {_described(value)}")
-    if changes and layout.has_fence_race:
-        session.info("fencing delays prolong the failover of two nodes: to shorten it, see 'crm help manual sbd'")
     if missed := [each.node for each in daemons if each.problem]:
         session.warning(f"{START_DELAY} was not updated on {', '.join(missed)}: when all nodes are online, {FIX}")
 

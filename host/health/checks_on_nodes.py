@@ -43,7 +43,8 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> lis
     passed = Finding.of(
         WELL, "surroundings.ok", "no conflicting systemd units, processes or addresses, and no full disks"
     )
-    return [*found, *(about_surroundings(backend, found) or [passed])]
+    found += about_surroundings(backend, found)
+    return found if any(each.check == passed.check for each in found) else [*found, passed]
 
 
 def _about_machines(backend: Backend) -> list[Finding]:

@@ -27,7 +27,12 @@ Before=heartbeat.service
 REQUIRED = ["add-requires", "heartbeat.service", "sbd.service"]
 """The systemctl arguments that make the node's unit require sbd."""
 START_DELAY_DROP_IN = DROP_IN.with_name("sbd_delay_start.conf")
-_START_S_DEFAULT = 90
+START_S_DEFAULT = 90
+
+
+def start_timeout_s(delay_s: int) -> int:
+    """Return the TimeoutStartSec that sbd.service needs for a start delay."""
+    return max(START_S_DEFAULT, delay_s * 6 // 5)
 
 
 def start_delay_text(delay_s: int) -> str:
@@ -35,7 +40,7 @@ def start_delay_text(delay_s: int) -> str:
     return f"""\
 # Allow for SBD_DELAY_START, and apply that delay only to the first start after a boot.
 [Service]
-TimeoutStartSec={max(_START_S_DEFAULT, delay_s * 6 // 5)}
+TimeoutStartSec={start_timeout_s(delay_s)}
 EnvironmentFile=-{NO_DELAY_FILE}
 ExecStartPost=-/bin/sh -c '{SKIP_START_DELAY}'
 """

@@ -121,7 +121,7 @@ class Devices(Power):
     def _took_ms(self, device: Device, target: str) -> int:
         """Return the duration of the target's last fencing minus all configured delays, or 0 if it is unknown."""
         model = self._observer.model
-        delay_ms = max(device.delay_base_ms(target), interval_ms_or(device.parameters.get("pcmk_delay_max")))
+        delay_ms = device.delay_range_ms(target)[1]
         delay_ms += interval_ms_or(model.options.values.get("priority-fencing-delay"))
         # If several devices can fence the node, the duration cannot be attributed to one of them.
         is_its_own = sum(not static_names(each) or in_static_list(each, target) for each in model.devices.values()) == 1

@@ -14,6 +14,7 @@ from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local
 from manage.actions.shared_disks import outputs
 from manage.common.tool_error import Failure
 from stonith.sbd import SETTINGS, SKIP_START_DELAY, disks_of, read_settings, timeouts_in
+from stonith.timeline import power_timeout_for
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
 """The `sbd create` option for each timeout in the disk header."""
@@ -121,11 +122,6 @@ def read_uuids(nodes: Sequence[str], disk: str) -> dict[str, str]:
 def read_timeouts(node: str, disks: Iterable[str]) -> dict[str, dict[str, int]]:
     """Return the timeouts in each disk's header, in seconds. An uninitialised disk has none."""
     return {disk: timeouts_in(run_on([node], ["sbd", "-d", disk, "dump"], _TIMEOUT_S)[0].out) for disk in disks}
-
-
-def power_timeout_for(msgwait_s: int) -> int:
-    """Return the power_timeout that fence_sbd needs: 1.2 times msgwait, rounded up to seconds."""
-    return -(-msgwait_s * 12 // 10)
 
 
 def longest_wait(timeouts: Mapping[str, Mapping[str, int]]) -> int:

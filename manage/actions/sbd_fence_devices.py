@@ -7,16 +7,12 @@ from collections.abc import Iterable
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.configuration import cluster_options
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
-from manage.actions.sbd import (
-    POWER_TIMEOUT_S,
-    power_timeout_for,
-)
+from manage.actions.sbd import POWER_TIMEOUT_S
 from manage.common.durations import seconds
 from manage.configuration.properties import property_value
 from manage.configuration.working_copy import WorkingCopy
-from stonith.sbd import (
-    AGENT,
-)
+from stonith.sbd import AGENT
+from stonith.timeline import power_timeout_for
 
 _PARAMETERS = "instance_attributes"
 

@@ -18,10 +18,10 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.scalars import node_name_key
-from crmd.recorded.fencer_adapter import devices_of
 from manage.common.suggested_fix import Remedy, advise
 from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import devices_for, unreached_nodes
+from manage.configuration.fencing_timeline import timeline_of
 from manage.drill import remediation_advice
 from manage.drill.failover_simulation import (
     ACTIVATING,
@@ -43,6 +43,7 @@ from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
 from pengine.unpack import unpack
+from stonith.timeline import Layout, race_winner
 from stonith.unfenceable_nodes import nodes_without_fencing
 
 PAIRS_UP_TO = 8
@@ -174,8 +175,13 @@ class Forecaster:
         self._served = [each for each in self.rehearsal.services if each.is_served]
         self._part_of = {name: part.name for each in self._served for part in each.parts for name in part.containers}
         self._fences = cluster.options.fencing_enabled
-        self._fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
-        self._durations = Durations(operations_in_status(document), evidence, self._fencing)
+        has_race = len(self._voters) == TWO_NODES and self._votes.two_node and not self._arbiter
+        layout = Layout(evidence.deadtime_ms, has_race, evidence.quorum_device_ms)
+        timeline = timeline_of(document, layout, evidence.msgwait_s)
+        running = {node.name: len(node.running) for node in cluster.nodes}
+        winner = race_winner(self._voters, running.__getitem__) if has_race else ""
+        self._fencing = timeline.fencing
+        self._durations = Durations(operations_in_status(document), evidence, timeline, winner)
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
@@ -212,6 +218,8 @@ class Forecaster:
             )
         if not self._evidence.deadtime_ms:
             yield "the downtime estimates exclude the time needed to detect the failure"
+        if not self._evidence.msgwait_s and any(each.is_sbd for each in self._fencing.devices):
+            yield "the downtime estimates exclude SBD's msgwait, because no SBD disk was read"
 
     # nodes
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -19,13 +20,15 @@ from cib.values.scalars import leading_integer
 from crmd.client import Client, ClientError, names_server
 from crmd.incidents.operation_timings import TASKS, Starts, Timed
 from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
-from crmd.messages import FencingChecked
+from crmd.messages import Disks, FencingChecked
 from heartbeat.config.corosync_conf import BadConf, parse
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import config_files, library_bindings
+from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.messages import Status
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.actions.sbd import longest_wait
 from manage.cib_backend import Backend
 from manage.drill.quorum import Votes, corosync_votes
 from manage.history.incidents import decode_incidents
@@ -55,6 +58,10 @@ class Evidence(Struct, frozen=True):
     """Corosync's quorum rules. None if the native stack is used or corosync.conf could not be read."""
     readings: tuple[Reading, ...] = ()
     """The replication states that the database instances report."""
+    quorum_device_ms: int = 0
+    """How long Corosync may wait for its quorum device."""
+    msgwait_s: int = 0
+    """The longest msgwait of the SBD disks, or 0 if it is unknown."""
 
 
 def gather(backend: Backend, *, replication: bool = True) -> Evidence:
@@ -74,9 +81,16 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
     starts = tuple(each for each in told if isinstance(each, Starts))
     checks = tuple(each for each in told if isinstance(each, FencingChecked))
     found = Evidence(starts, checks, tuple(fencing_views(fencings)), messaging, messaging.deadtime_ms)
+    with suppress(ClientError), Client.connect() as own:  # An older controller may close the connection.
+        found = with_disks(found, own.disks())
     if replication:
         found = with_readings(found, backend.parsed())
     return found if names_server() else with_ha_cf(found)
+
+
+def with_disks(evidence: Evidence, disks: Disks | None) -> Evidence:
+    """Return `evidence` with the msgwait of a member's SBD disks added."""
+    return replace(evidence, msgwait_s=longest_wait(disks.sbd)) if disks and disks.sbd else evidence
 
 
 def with_readings(evidence: Evidence, document: Document) -> Evidence:
@@ -118,6 +132,7 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     try:
         conf = parse(config_files.read_conf(other_corosync_conf() or config_files.CONF))
         votes = corosync_votes(conf, status.node_ids)
+        evidence = replace(evidence, quorum_device_ms=read_timeouts(conf).device_ms)
     except (OSError, BadConf):
         return evidence
     arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""

@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.values.attribute_names import base_name
-from cib.values.scalars import interval_ms_or, leading_integer
+from cib.values.scalars import leading_integer
 from crmd.incidents.operation_timings import Timed, newest
 from crmd.recorded.transition_actions import meta
 from crmd.remote_messages import emptied_ms, silence_ms
-from manage.configuration.fencing_check import single_devices
 from manage.drill.failover_simulation import is_fencing
 from manage.drill.forecast_inputs import Evidence
 from pengine.graph import RSC_OP, Action
-from stonith.device import Device, is_same_node
-from stonith.events import DevicesChanged
+from stonith.device import is_same_node
+from stonith.timeline import Timeline
 
 
 class Durations:
@@ -23,8 +22,8 @@ class Durations:
     An operation that was never observed counts as 0.
     """
 
-    def __init__(self, in_status: Iterable[Timed], evidence: Evidence, fencing: DevicesChanged) -> None:
-        self._evidence, self._fencing = evidence, fencing
+    def __init__(self, in_status: Iterable[Timed], evidence: Evidence, timeline: Timeline, race_winner: str) -> None:
+        self._evidence, self._timeline, self._race_winner = evidence, timeline, race_winner
         self._last = newest([*in_status, *(each for one in evidence.starts for each in one.operations)])
         self._longest: dict[tuple[str, str], int] = {}
         for each in self._last.values():
@@ -51,7 +50,9 @@ class Durations:
         """Estimate an action's duration from its last run on the same node, or else from the slowest other node."""
         node = action.node_name or ""
         if is_fencing(action):
-            return self._estimate_fencing(node, 1000 * (leading_integer(meta(action, "priority_fencing_delay")) or 0))
+            return self._estimate_fencing(
+                node, has_priority=bool(leading_integer(meta(action, "priority_fencing_delay")))
+            )
         if action.kind != RSC_OP or action.resource is None:
             return 0
         name = base_name(action.resource.id)
@@ -60,24 +61,11 @@ class Durations:
         took = there.took_ms if there is not None else self._longest.get((name, task), 0)
         return took + (0 if action.task == "monitor" else leading_integer(meta(action, "start_delay")) or 0)
 
-    def _estimate_fencing(self, node: str, spared_ms: int) -> int:
-        """Estimate how long it takes to fence a node.
-
-        The result is the larger of two values: the duration of the node's last fencing, and the sum of the configured
-        delays and the fence device's last response time.
-        """
-        devices = single_devices(node, self._fencing.devices)
-        if not devices:
-            return self._fencing.watchdog_ms
+    def _estimate_fencing(self, node: str, *, has_priority: bool) -> int:
         told = (each for check in self._evidence.checks for each in check.answers)
         answer = max((each.took_ms for each in told if is_same_node(each.target, node)), default=0)
         done = (each for each in self._evidence.fencings if is_same_node(each.target, node) and each.has_fenced)
         last = next((1000 * (each.when - each.asked) for each in done if each.asked), 0)
-        return max(last, spared_ms + _delay_ms(devices[0], node) + answer)
-
-
-def _delay_ms(device: Device, node: str) -> int:
-    """Return a device's average fencing delay, including the agent's own `delay` parameter."""
-    base = device.delay_base_ms(node)
-    longest = max(base, interval_ms_or(device.parameters.get("pcmk_delay_max")))
-    return (base + longest) // 2 + interval_ms_or(device.parameters.get("delay"))
+        return self._timeline.expected_ms(
+            node, has_priority=has_priority, wins_race=node == self._race_winner, answer_ms=answer, last_ms=last
+        )

@@ -77,8 +77,8 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert "sbd" not in site.do("systemctl show -p Requires heartbeat", "node2")
         site.do(repaired, "node2")
         assert "node2 is a member" in join()
-        assert "pcmk_delay_max=30s" in site.do("crm configure show fencing-sbd")
-        assert f'SBD_DELAY_START="{DEADTIME_S + 30 + 60}"' in site.do("cat /etc/default/sbd", "node2")
+        assert "delay" not in site.do("crm configure show")
+        assert f'SBD_DELAY_START="{DEADTIME_S + 5 + 5 + 60}"' in site.do("cat /etc/default/sbd", "node2")
         site.configure("primitive job ocf:lab:Logged params lab=/lab\n")
         site.wait_running("job")
         daemons = site.everywhere("systemctl show -p MainPID heartbeat")
@@ -95,8 +95,8 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert site.everywhere("systemctl show -p MainPID heartbeat") == daemons
 
         site.do("crm -F cluster remove node2")
-        assert "pcmk_delay_max" not in site.do("crm configure show fencing-sbd")
-        site.do(block("sbd.md", "For a faster failover").replacing({"n1": "node1"}))
+        assert f'SBD_DELAY_START="{DEADTIME_S + 5 + 60}"' in site.do("cat /etc/default/sbd")
+        site.do(block("sbd.md", "To favour the node"))
         site.says("systemctl is-active sbd", "inactive", on="node2")
         site.do("rm /dev/two; sed -i /^SBD_DEVICE/d /etc/default/sbd", "node2")
         assert "the join cannot be forced" in join("-F")

@@ -12,11 +12,11 @@ from crmsh.levels import sbd as level
 from crmsh.levels import sbd_changes, sbd_timing
 from crmsh.levels.command_framework import ShellSession
 from manage.actions import sbd
-from manage.actions.sbd_delays import Layout
 from manage.actions.sbd_profile import initial_timeouts
 from manage.cib_backend import FileBackend
 from manage.common.tool_error import Failure
 from stonith.sbd import read_settings
+from stonith.timeline import Layout
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -309,7 +309,7 @@ def test_health_reports_short_msgwait_and_differing_settings(root: Path) -> None
 @pytest.fixture
 def automatic(root: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The CIB file of two nodes with automatic SBD timing that detect a failure in 4 seconds."""
-    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4, has_fence_race=True))
+    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4000, has_fence_race=True))
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     fence_through(root, "one")
     for name in ("alpha", "beta"):
@@ -328,17 +328,64 @@ def configured_after(cib: Path, line: str) -> set[str]:
 RACE_DELAYS = {"pcmk_delay_max=30s", "priority-fencing-delay=60s", "priority=1"}
 
 
+def set_delays_of_version_1(root: Path) -> None:
+    run(root / "cib.xml", "resource param kill set pcmk_delay_max 30s")
+    run(root / "cib.xml", "configure property priority-fencing-delay=60s fencing-timeout=64s fencing-enabled=true")
+    assert configured_after(root / "cib.xml", "configure rsc_defaults priority=1") >= RACE_DELAYS
+    for name in ("alpha", "beta"):
+        with (root / name / "default/sbd").open("a") as settings:
+            settings.write("SBD_DELAY_START=44\n")
+
+
+def test_delays_of_version_1_cause_only_warnings_and_survive_other_changes(root: Path, automatic: Path) -> None:
+    set_delays_of_version_1(root)
+    watch(root, "one")
+    ran = run(automatic, "cluster health sbd")
+    assert not ran.failed, ran.err
+    assert "prolong a failover from alpha, beta by up to 90 s" in ran.err
+    assert "it is 44 s, so a crashed node that boots within 55 s can be reset a second time" in ran.err
+    watch(root)
+    assert configured_after(automatic, "sbd configure watchdog-timeout=10") >= RACE_DELAYS
+    assert 'SBD_DELAY_START="119"' in (root / "beta/default/sbd").read_text()
+
+
+def test_manual_setup_is_told_which_settings_to_change(root: Path, automatic: Path) -> None:
+    set_delays_of_version_1(root)
+    for settings in root.glob("*/default/sbd"):
+        settings.write_text(settings.read_text().replace("PACEKEEPER_SBD_TIMING=auto", ""))
+    warnings = run(automatic, "cluster health sbd").err
+    assert "Set SBD_DELAY_START=109 in" in warnings
+    assert "TimeoutStartSec=130" in warnings
+    for advice in ("configure property priority-fencing-delay=10s", "resource param kill delete pcmk_delay_max"):
+        assert f"'crm {advice}'" in run(automatic, "cluster health sbd").err
+        run(automatic, advice)
+    assert "delay" not in run(automatic, "cluster health sbd").err
+
+
+@pytest.mark.parametrize(("has_priority", "delay"), [(False, "0s"), (True, "10s")])
+def test_shortened_delays_still_favour_priorities(root: Path, automatic: Path, has_priority: bool, delay: str) -> None:
+    set_delays_of_version_1(root)
+    if has_priority:
+        run(automatic, "resource meta kill set priority 5")
+    sbd_timing.shorten_delays(ShellSession(FileBackend(str(automatic))), sbd.query_sbd_daemons(["alpha", "beta"]))
+    words = configured_after(automatic, "configure show")
+    assert f"priority-fencing-delay={delay}" in words
+    assert words & RACE_DELAYS == ({"priority=1"} if has_priority else set())
+
+
 def test_delays_follow_msgwait_and_node_count(root: Path, automatic: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "SBD_DELAY_START on alpha, beta should be set to 44" in run(automatic, "cluster health sbd").err
-    assert "pcmk_delay_max" not in automatic.read_text()
-    assert configured_after(automatic, "sbd configure watchdog-timeout=50") >= {*RACE_DELAYS, "fencing-timeout=124s"}
-    assert 'SBD_DELAY_START="134"' in (root / "beta/default/sbd").read_text()
-    assert "TimeoutStartSec=160\n" in (root / "beta/default/delay.conf").read_text()
-    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4, has_fence_race=False))
+    assert "SBD_DELAY_START on alpha, beta should be set to 24" in run(automatic, "cluster health sbd").err
+    assert "fencing-timeout=124s" in configured_after(automatic, "sbd configure watchdog-timeout=50")
+    assert "delay" not in automatic.read_text().replace(str(root), "")
+    assert 'SBD_DELAY_START="114"' in (root / "beta/default/sbd").read_text()
+    assert "TimeoutStartSec=136\n" in (root / "beta/default/delay.conf").read_text()
+    assert "fencing-timeout=64s" in configured_after(automatic, "sbd configure watchdog-timeout=5")
+    set_delays_of_version_1(root)
+    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4000, has_fence_race=False))
     words = configured_after(automatic, "sbd configure watchdog-timeout=10")
     assert "fencing-timeout=64s" in words
     assert not words & RACE_DELAYS
-    assert 'SBD_DELAY_START="24"' in (root / "beta/default/sbd").read_text()
+    assert 'SBD_DELAY_START="29"' in (root / "beta/default/sbd").read_text()
 
 
 def test_automatic_timing_keeps_the_administrators_values(automatic: Path) -> None:
@@ -360,6 +407,7 @@ def test_long_timeout_is_reported_and_purged_unless_another_device_uses_it(autom
 
 
 def test_purge_removes_the_automatic_delays(root: Path, automatic: Path) -> None:
+    set_delays_of_version_1(root)
     run(automatic, "sbd configure watchdog-timeout=10")
     assert not configured_after(automatic, "sbd purge -y") & RACE_DELAYS
     assert 'SBD_DELAY_START="no"' in (root / "beta/default/sbd").read_text()

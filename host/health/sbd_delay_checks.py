@@ -1,0 +1,107 @@
+"""Reports SBD start delays that are too short, and fencing delays that prolong a failover.
+
+Neither endangers data, so both are only warnings.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from cib.configuration import cluster_options, voters
+from cib.document import Document
+from crmd.client import Client, ClientError
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.corosync.timeouts import read_timeouts
+from host.corosync import local_corosync
+from host.install.sbd_unit import START_S_DEFAULT, start_timeout_s
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.actions import sbd_delays
+from manage.actions.sbd import longest_wait
+from manage.common.suggested_fix import advise
+from manage.common.tool_error import Failure
+from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
+from manage.status.health_finding import RISK, UNSEEN, Finding
+from stonith.sbd import SETTINGS, START_DELAY, TIMING, disks_of, has_automatic_timing, read_settings, start_delay_of
+from stonith.timeline import Layout, Timeline, race_delay_ms
+
+_FIX = ("crm cluster health", "sbd", "--fix")
+_TOLERATED_RACE_DELAYS = 3
+"""Configured delays are reported if they exceed this multiple of the built-in race delay."""
+
+
+def read_layout(document: Document) -> Layout:
+    """Return the layout that this node's ha.cf or corosync.conf describes. Raises Failure."""
+    is_pair = len(voters(document)) == 2
+    if local_corosync.is_engine():
+        with local_corosync.conf_errors_as_failure():
+            timeouts = read_timeouts(local_corosync.read_root())
+        return Layout(timeouts.deadtime_ms, is_pair and not timeouts.device_ms, timeouts.device_ms)
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    if config is None:
+        raise Failure(exit_codes.ERROR, "cannot read the deadtime from ha.cf: run 'heartbeat check'")
+    return Layout(config.deadtime, is_pair)  # A pair with an arbiter also races while the arbiter is down.
+
+
+def about_local_delays(document: Document, node: str) -> Iterator[Finding]:
+    """Yield the findings for this node. Their text has `{}` in place of the node's name."""
+    try:
+        settings = read_settings(Path(SETTINGS).read_text("utf-8", "replace"))
+    except OSError:
+        return
+    if not (disks_of(settings) and node in voters(document) and cluster_options(document).stonith_enabled):
+        return
+    try:
+        with Client.connect() as client:
+            timeline = timeline_of(document, read_layout(document), longest_wait(client.disks().sbd or {}))
+    except (ClientError, Failure) as error:
+        yield Finding.of(UNSEEN, "fencing.sbd-not-run", "the SBD delays on {} were not checked", error.text)
+        return
+    yield from about_delays(timeline, voters(document), node, settings)
+
+
+def about_delays(timeline: Timeline, nodes: Sequence[str], node: str, settings: Mapping[str, str]) -> Iterator[Finding]:
+    """Yield the findings for one of `nodes`, given its SBD settings. Their text has `{}` in place of its name."""
+    if not timeline.uses_sbd(node):
+        return
+    if settings.get(TIMING) != "manual":
+        yield from _about_fencing_delays(timeline, node, is_automatic=has_automatic_timing(settings))
+    actual_s, needed_s = start_delay_of(settings, timeline.msgwait_s), timeline.last_message_s([node])
+    if not timeline.msgwait_s or actual_s >= needed_s:
+        return
+    wanted_s = timeline.start_delay_s(nodes)
+    instruction = f"Set {START_DELAY}={wanted_s} in {SETTINGS} on every node"
+    if start_timeout_s(wanted_s) > START_S_DEFAULT:
+        instruction += f", after setting TimeoutStartSec={start_timeout_s(wanted_s)} for sbd.service"
+    yield Finding.of(
+        RISK,
+        "fencing.sbd-start-delay",
+        "the SBD start delay on {} is too short",
+        f"it is {actual_s} s, so a crashed node that boots within {needed_s - actual_s} s can be reset a second time",
+        remedy=advise("Recalculate the delays", *_FIX) if has_automatic_timing(settings) else advise(instruction),
+        facts={"start_delay_s": actual_s, "recommended_s": wanted_s},
+    )
+
+
+def _about_fencing_delays(timeline: Timeline, node: str, *, is_automatic: bool) -> Iterator[Finding]:
+    """Report long random and priority delays. pcmk_delay_base is left out, because no setup tool sets it."""
+    ranges = ((each, each.delay_range_ms(node)) for each in timeline.fencing.devices if each.is_sbd)
+    random_ms, device = max(((most - least, each) for each, (least, most) in ranges), key=lambda pair: pair[0])
+    priority_ms = timeline.priority_delay_ms if timeline.layout.has_fence_race else 0
+    built_in_ms, delay_s = race_delay_ms(timeline.layout.deadtime_ms), (random_ms + priority_ms) // 1000
+    if random_ms + priority_ms <= _TOLERATED_RACE_DELAYS * built_in_ms:
+        return
+    if is_automatic and sbd_delays.has_former_default(device.parameters):
+        remedy = advise("Shorten the delays", *_FIX)
+    elif random_ms >= priority_ms:
+        remedy = advise("Remove the random delay", "crm resource param", device.id, "delete", sbd_delays.RANDOM)
+    else:
+        setting = f"{PRIORITY_DELAY}={sbd_delays.short_priority_delay_s(timeline.layout)}s"
+        remedy = advise("Shorten the priority delay", "crm configure property", setting)
+    cause = "only one partition can have quorum, so no delay is needed"
+    if timeline.layout.has_fence_race:
+        cause = f"without them, a built-in delay of {built_in_ms // 1000} s decides a fence race"
+    summary = f"fencing delays prolong a failover from {{}} by up to {delay_s} s"
+    yield Finding.of(RISK, "fencing.sbd-slow", summary, cause, remedy=remedy, facts={"delay_s": delay_s})

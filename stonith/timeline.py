@@ -1,0 +1,175 @@
+"""Calculates the time from a node's failure until its fencing is complete.
+
+The race delay, the wait for a watchdog, SBD's start delay and timeouts, and the drill's estimate all come from here:
+
+    failure -> detection -> earlier levels -> fencing delays -> the device acts -> msgwait or watchdog -> fenced
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from msgspec import Struct
+
+from cib.values.scalars import interval_ms_or
+from heartbeat.protocol_timeouts import watchdog_timeout_ms
+from stonith.device import Device
+from stonith.events import DevicesChanged
+from stonith.fencing_plan import device_sets
+from stonith.host_mapping import may_fence
+from stonith.topology import UnreadableLevel, levels_for
+
+OWN_SLOT_MS = 10_000
+"""The timeout for reading this node's own SBD slot after a fencing delay."""
+_RACE_DELAY_MS_MIN = 5000
+_RACE_LEAD_MS_MIN = 3000
+_KEEPALIVES_IN_DEADTIME = 6
+_OVERHEAD_MS = 5000
+"""The time allowed for electing a DC, running the scheduler and starting the fence agent."""
+_TIMEOUT_S_MIN = 60
+_KDUMP_MS_DEFAULT = 60_000
+_WATCHDOG_TIMEOUTS = 2
+"""A node is down this many watchdog timeouts after a majority continued without it.
+
+It stops feeding within half a timeout and resets one timeout later. The rest is a margin for a late device and clock
+drift.
+"""
+
+
+def race_delay_ms(deadtime_ms: int) -> int:
+    """Return how long one node of a partitioned pair waits so that its peer can fence first.
+
+    The nodes detect the partition up to one keepalive apart, so a long deadtime needs a longer delay.
+    """
+    return max(_RACE_DELAY_MS_MIN, deadtime_ms // _KEEPALIVES_IN_DEADTIME + _RACE_LEAD_MS_MIN)
+
+
+def race_winner(nodes: Iterable[str], running_on: Callable[[str], int]) -> str:
+    """Return the node that fences without the race delay. It runs the most resources, or else has the lowest name."""
+    return min(nodes, key=lambda node: (-running_on(node), node))
+
+
+def watchdog_wait_ms(configured_ms: int, watchdog_ms: int) -> int:
+    """Return how long watchdog fencing takes. `configured_ms` is fencing-watchdog-timeout."""
+    return max(configured_ms, _WATCHDOG_TIMEOUTS * watchdog_ms)
+
+
+def power_timeout_for(msgwait_s: int) -> int:
+    """Return the power_timeout that fence_sbd needs: 1.2 times msgwait, rounded up to seconds."""
+    return -(-msgwait_s * 12 // 10)
+
+
+def _seconds(milliseconds: int) -> int:
+    return -(-milliseconds // 1000)
+
+
+class Layout(Struct, frozen=True):
+    """The properties of the cluster stack that the timeline depends on."""
+
+    deadtime_ms: int
+    """The time until a silent node is declared lost."""
+    has_fence_race: bool
+    """Whether both nodes of a partitioned pair can keep quorum and try to fence."""
+    quorum_device_ms: int = 0
+    """How long Corosync may then wait for its quorum device."""
+
+    @property
+    def longest_detection_ms(self) -> int:
+        """The latest time at which the survivors continue without a failed node."""
+        return self.deadtime_ms + self.quorum_device_ms
+
+
+class Timeline(Struct, frozen=True):
+    """The fencing times of a cluster."""
+
+    layout: Layout
+    fencing: DevicesChanged
+    timeout_ms: int
+    """The property fencing-timeout."""
+    priority_delay_ms: int = 0
+    """The property priority-fencing-delay."""
+    msgwait_s: int = 0
+    """The longest msgwait of the SBD disks, or 0 if it is unknown."""
+
+    @property
+    def shortest_sbd_timeout_s(self) -> int:
+        """The lowest fencing-timeout that automatic SBD timing accepts."""
+        return max(power_timeout_for(self.msgwait_s), _TIMEOUT_S_MIN)
+
+    @property
+    def sbd_timeout_s(self) -> int:
+        """The recommended fencing-timeout for SBD. Fencing delays do not count towards that timeout."""
+        return self.shortest_sbd_timeout_s + _seconds(self.layout.deadtime_ms)
+
+    def last_message_s(self, nodes: Iterable[str]) -> int:
+        """Return the latest time after the failure of one of `nodes` at which its SBD message is written.
+
+        sbd clears its slot when it starts. A rebooted node that starts sbd earlier can therefore be reset again.
+        """
+        delay_ms = max(map(self._longest_wait_for_sbd_ms, nodes), default=0)
+        return _seconds(self.layout.longest_detection_ms + delay_ms + _OVERHEAD_MS)
+
+    def start_delay_s(self, nodes: Iterable[str]) -> int:
+        """Return how long a rebooted node waits, so that it does not join while it is still being fenced."""
+        return self.last_message_s(nodes) + self.msgwait_s
+
+    def uses_sbd(self, target: str) -> bool:
+        """Return whether any way to fence a node includes SBD."""
+        return any(device.is_sbd for way in self._ways(target) for device in way)
+
+    def expected_ms(self, target: str, *, has_priority: bool, wins_race: bool, answer_ms: int, last_ms: int) -> int:
+        """Estimate the time from the detection of a node's power loss until the node counts as fenced.
+
+        `answer_ms` is the fence device's response time, and `last_ms` is the duration of the node's last fencing. The
+        latter replaces the estimate if it is longer, unless the duration of the device's action is known.
+        """
+        ways = self._ways(target)
+        total_ms = self.priority_delay_ms if has_priority and ways else 0
+        for way in ways:
+            first = way[0]
+            total_ms += sum(first.delay_range_ms(target)) // 2 + sum(each.agent_delay_ms for each in way)
+            if first.only_listens:
+                total_ms += self._failure_ms(first)
+                continue
+            if first.is_sbd and wins_race and not has_priority:  # Other devices report that the target is off.
+                total_ms += self._race_delay_ms(ways)
+            msgwait_ms = 1000 * self.msgwait_s * sum(each.is_sbd for each in way)
+            is_known = msgwait_ms and all(each.is_sbd for each in way)
+            return max(0 if is_known else last_ms, total_ms + answer_ms + msgwait_ms)
+        if not self.fencing.watchdog_ms:
+            return total_ms
+        watchdog_ms = watchdog_timeout_ms(self.layout.longest_detection_ms)
+        return max(total_ms, watchdog_wait_ms(self.fencing.watchdog_ms, watchdog_ms))
+
+    def _longest_wait_for_sbd_ms(self, target: str) -> int:
+        """Return the time until the first SBD device acts if all devices before it time out, or 0 without one."""
+        ways = self._ways(target)
+        total_ms = max(self.priority_delay_ms, self._race_delay_ms(ways))
+        for way in ways:
+            total_ms += way[0].delay_range_ms(target)[1]
+            for device in way:
+                if device.is_sbd:
+                    return total_ms + device.agent_delay_ms
+                total_ms += self._failure_ms(device)
+        return 0
+
+    def _race_delay_ms(self, ways: list[list[Device]]) -> int:
+        device = next((way[0] for way in ways if not way[0].only_listens), None)
+        applies = self.layout.has_fence_race and device is not None and not device.has_delay
+        return race_delay_ms(self.layout.deadtime_ms) if applies else 0
+
+    def _failure_ms(self, device: Device) -> int:
+        """Return the longest time that a device takes to fail."""
+        limit_ms = max(device.timeout_ms("reboot", self.timeout_ms), device.timeout_ms("off", self.timeout_ms))
+        if not device.only_listens:
+            return limit_ms
+        return min(
+            limit_ms, device.attempts("off") * interval_ms_or(device.parameters.get("timeout"), _KDUMP_MS_DEFAULT)
+        )
+
+    def _ways(self, target: str) -> list[list[Device]]:
+        usable = [each for each in self.fencing.devices if may_fence(each, target)]
+        try:
+            return device_sets(usable, levels_for(target, self.fencing.levels))
+        except UnreadableLevel:
+            return []
