@@ -27,6 +27,7 @@ from host.health.cluster_directories import ALSO_REPORTED_BY_DAEMON, about_clust
 from host.health.filesystem_checks import about_disks
 from host.health.network_managers import about_network_managers
 from host.health.remote_node_port_check import about_port
+from host.health.sbd_delay_checks import about_local_delays
 from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
 from ipc.access.secret_masking import MASK
@@ -226,6 +227,7 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
     yield from map(Observation, about_disks(here))
     directories = NodeDirectories.from_environment()
     yield from map(Observation, about_cluster_disks(directories.cib, log_of(directories).parent, directories.run))
+    yield from map(Observation, about_local_delays(document, node.name))
 
 
 def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, MachineAddress]]:
