@@ -56,6 +56,7 @@ from stonith.messages import (
     ResetYourself,
     ShareRecords,
 )
+from stonith.timeline import OWN_SLOT_MS
 from stonith.topology import UnreadableLevel, unreadable
 from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
@@ -413,6 +414,26 @@ class Fencer:
         parameters = self._device_registry.parameters(device, "status", job.target)
         self._runs.begin(job.number, "look", device, "status", parameters, job.head_start_ms)
 
+    def _delay_ended(self, job: FencingJob) -> None:
+        """Continue a delayed job. With SBD, first check whether the target has already fenced this node.
+
+        sbd polls its slot and flushes all filesystems before it resets the node, which can outlast the delay.
+        """
+        device = job.plan[0][0].device if job.plan else None
+        if device is None or device.agent != "fence_sbd" or job.has_read_own_slot:
+            self._next_alternative(job)
+            return
+        job.has_read_own_slot = True
+        parameters = self._device_registry.parameters(device, "status", self._node)
+        self._runs.begin(job.number, "own slot", device, "status", parameters, OWN_SLOT_MS)
+
+    def _own_slot_read(self, job: FencingJob, *, has_message: bool) -> None:
+        """Fence now, or first wait for this node's own reset. The wait ends, because the message may be stale."""
+        if has_message:
+            text = f"Fencing of {job.target} is postponed, because this node's own SBD slot contains a fencing message"
+            self._note("warning", "fence.race_lost", text, target=job.target)
+        self._continue_after(job, job.timeout_ms if has_message else 0)
+
     # Acting
 
     def _next_alternative(self, job: FencingJob) -> None:
@@ -642,6 +663,9 @@ class Fencer:
                 self._out.append(CancelTimer(job.delay_timer))
                 self._next_alternative(job)
             return
+        if run.purpose == "own slot":
+            self._own_slot_read(job, has_message=exit_code == OFF)
+            return
         if run.purpose == "query":
             assert job.inquiry is not None
             if problem := job.inquiry.answered(run, exit_code, output, errors):
@@ -679,7 +703,7 @@ class Fencer:
             return
         if kind == "delay" and job.stage is JobStage.DELAYING:
             self._out += self._runs.kill(job.number)
-            self._next_alternative(job)
+            self._delay_ended(job)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time", TIMED_OUT)
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):

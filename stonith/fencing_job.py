@@ -78,6 +78,8 @@ class FencingJob:
     """The members that the job was forwarded to. The last one is currently handling it."""
     head_start_ms: int = 0
     """The delay that lets the target win a fence race; see `FenceRequested`."""
+    has_read_own_slot: bool = False
+    """Whether this node has checked its own SBD slot after the delay."""
     outdated: bool = False
     """Whether the devices or levels have changed since the job was planned."""
     problems: list[str] = field(default_factory=list)
