@@ -13,9 +13,10 @@ from heartbeat.network.netlink import master_of
 
 SocketAddress = tuple[str, int] | tuple[str, int, int, int]
 
-_SIOCGIFADDR, _SIOCGIFBRDADDR, _SIOCGIFMTU = 0x8915, 0x8919, 0x8921
+_SIOCGIFADDR, _SIOCGIFBRDADDR, _SIOCGIFMTU, _SIOCGIFINDEX = 0x8915, 0x8919, 0x8921, 0x8933
 _TEMPORARY, _DUPLICATE, _DEPRECATED, _TENTATIVE = 0x01, 0x08, 0x20, 0x40
 """The IFA_F_* address flags from linux/if_addr.h."""
+_INTERFACES = Path("/proc/net/dev")
 _IPV6_ADDRESSES = Path("/proc/net/if_inet6")
 _MTU_DISCOVER = {socket.AF_INET: (socket.IPPROTO_IP, 10), socket.AF_INET6: (socket.IPPROTO_IPV6, 23)}
 _PMTUDISC_PROBE = 3
@@ -35,6 +36,26 @@ def socket_address(address: str, port: int, device: str = "") -> SocketAddress:
         return address, port
     zone = zone_of(address) or (device if is_link_local(address) else "")
     return without_zone(address), port, 0, socket.if_nametoindex(zone) if zone else 0
+
+
+def interface_names() -> list[str]:
+    """Return the names of the network interfaces.
+
+    `socket.if_nameindex` would stop all threads for as long as the kernel is reconfiguring an interface.
+    """
+    try:
+        lines = _INTERFACES.read_text(errors="surrogateescape").splitlines()
+    except OSError:
+        return []
+    return [line.partition(":")[0].strip() for line in lines if ":" in line]
+
+
+def interface_index(device: str) -> int:
+    """Return an interface's index. Raises OSError.
+
+    For an unknown name, the kernel runs modprobe. Unlike `socket.if_nametoindex`, this does not block other threads.
+    """
+    return int(struct.unpack_from("=i", _ioctl(device, _SIOCGIFINDEX))[0])
 
 
 def ipv6_addresses() -> list[OwnAddress]:
@@ -64,10 +85,10 @@ def addressed_interface(device: str, own: Collection[str]) -> str:
     """
     top = device
     with contextlib.suppress(OSError):
-        while master := master_of(socket.if_nametoindex(top)):
+        while master := master_of(interface_index(top)):
             top = socket.if_indextoname(master)
         if top != device:
-            holders = [name for _, name in socket.if_nameindex() if ipv4_address(name) in own]
+            holders = [name for name in interface_names() if ipv4_address(name) in own]
             holders += [each.device for each in ipv6_addresses() if each.address in own]
             if top not in holders:
                 return next((name for name in holders if name not in (device, "lo")), top)

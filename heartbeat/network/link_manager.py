@@ -208,15 +208,20 @@ class LinkManager:
             )
 
     def update(self, link: UdpLink, plan: LinkPlan, ends: LinkEnds) -> None:
-        """Apply a link's current settings. Reopen it only if its interface or address changed. Raises LinkError."""
-        if (link.device, link.index, link.local) != (ends.device, ends.index, ends.local):
+        """Apply a link's current settings. Raises LinkError.
+
+        The socket is replaced only for another interface, and only once that interface has an address.
+        """
+        has_moved = (link.device, link.index) != (ends.device, ends.index)
+        if ends.local and has_moved:
             self._stop_listening(link)
             try:
                 link.renew(plan, ends)
             finally:
                 self._listen(link)
             self._fit_buffers()
-            if link.local:
-                text = f"Reopened the link {link.name} on {link.device} with the address {link.local}"
-                self._note(Note("notice", "link.renewed", text, {"link": link.name}))
+        if ends.local and (has_moved or ends.local != link.local):
+            text = f"The link {link.name} now uses the address {ends.local} on {link.device}"
+            self._note(Note("notice", "link.renewed", text, {"link": link.name}))
+        link.local = ends.local
         link.retarget(plan, ends.targets)

@@ -21,6 +21,8 @@ from heartbeat.ip_addresses import (
 from heartbeat.network.interfaces import (
     addressed_interface,
     broadcast_address,
+    interface_index,
+    interface_names,
     ipv4_address,
     ipv6_addresses,
     is_local,
@@ -221,7 +223,7 @@ class UdpLink(msgspec.Struct, eq=False):
         """Replace the link's socket with a new one. If this raises LinkError, nothing has changed."""
         new = open_link(plan, ends, self.bind)
         self.socket.close()
-        self.socket, self.device, self.index, self.local = new.socket, new.device, new.index, new.local
+        self.socket, self.device, self.index = new.socket, new.device, new.index
 
     def retarget(self, plan: LinkPlan, targets: tuple[tuple[str, int], ...]) -> None:
         """Apply new destinations and multicast options.
@@ -430,10 +432,9 @@ def _as_link_error(name: str, port: int) -> Iterator[None]:
 def require_device(device: str) -> int:
     """Return the index of an interface. Raises LinkUnavailable if it does not exist."""
     try:
-        return socket.if_nametoindex(device)
+        return interface_index(device)
     except OSError:
-        with _as_link_error(device, 0):
-            known = ", ".join(name for _, name in socket.if_nameindex())
+        known = ", ".join(interface_names())
         raise LinkUnavailable(f"there is no network interface {device}; this machine has {known}") from None
 
 
