@@ -23,7 +23,7 @@ def main(arguments: list[str]) -> int:
         action="store_true",
         help="print the configuration that the first start would import from haresources, and exit",
     )
-    parser.add_argument("--node", default="", help="name of this node (default: the output of uname -n)")
+    parser.add_argument("--node", default="", help="name of this node (default: the stored name, or the host name)")
     options = parser.parse_args(arguments)
     directories = NodeDirectories.from_environment()
     if options.check:

@@ -10,6 +10,7 @@ with startup_imports(__name__):
     import asyncio
     import os
     import sys
+    import threading
     from collections.abc import Callable
     from pathlib import Path
     from typing import Any
@@ -31,6 +32,7 @@ with startup_imports(__name__):
     from ipc.log.syslog import FACILITY_VARIABLE
     from ipc.module_command import module_command
     from ipc.node_options import start_state
+    from ipc.system.node_name import local_node_name, publish_node_name, store_node_name
 
 NOT_CONFIGURED = 6
 FAILED = 1
@@ -40,7 +42,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     """Run the daemon and return its exit code. `command_of` supplies the command lines of its child processes."""
     options = dict(zip(arguments[::2], arguments[1::2], strict=False))
     directories = NodeDirectories.from_environment()
-    machine = os.uname().nodename
+    machine = local_node_name()
     name = options.get("--node") or machine
     place = LocalNode(name, directories, options.get("--bind"), is_machine=name == machine)
     os.umask(0o027)
@@ -69,6 +71,8 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     os.environ.update(agents_log(config, directories, name) | {FACILITY_VARIABLE: facility})
     for line in checked.lines:
         log.note(Note("notice", "config.problem", line))
+    if place.is_machine:
+        _keep_name(place, log)
     try:
         if start_state(os.environ):
             directories.start_state_pending.touch()
@@ -94,6 +98,19 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
         return _fail(str(error))
     finally:
         log.close()
+
+
+def _keep_name(place: LocalNode, log: Log) -> None:
+    """Store the node's name, for nodes that were set up by hand or by an earlier release."""
+
+    def write() -> None:
+        for store in (publish_node_name, store_node_name):
+            try:
+                store(place.directories, place.name)
+            except OSError as error:
+                log.note(Note("warning", "config.problem", f"Cannot store the node name: {error}"))
+
+    threading.Thread(target=write, name="node name", daemon=True).start()  # a stalled disk must not delay the start
 
 
 def _when_ready(log: Log) -> Callable[[], None]:

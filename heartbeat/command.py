@@ -32,6 +32,7 @@ from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_failure, start_problem
 from ipc.module_command import module_command
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
+from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
@@ -190,7 +191,9 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--log", type=Path, metavar="DIR", help="directory for log files (default: /var/log/pacekeeper)"
     )
-    parser.add_argument("--node", metavar="NAME", help="name of the local node (default: the output of 'uname -n')")
+    parser.add_argument(
+        "--node", metavar="NAME", help="name of the local node (default: the stored name, or the host name)"
+    )
     parser.add_argument(
         "--bind",
         metavar="ADDRESS",
@@ -252,7 +255,7 @@ def _directories(options: argparse.Namespace) -> NodeDirectories:
 
 
 def _node(options: argparse.Namespace) -> str:
-    return str(options.node or os.uname().nodename)
+    return str(options.node or local_node_name(_directories(options)))
 
 
 def _print(text: str) -> None:

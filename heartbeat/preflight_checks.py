@@ -22,6 +22,7 @@ from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, LinkPlan, group_links, require_device, require_ipv6
 from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
+from heartbeat.node_name_checks import name_problems, sbd_slot_problems
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
@@ -228,8 +229,19 @@ def check_all(directories: NodeDirectories, node: str, *, for_start: bool = Fals
         if obstacle := service_control.preflight_error(node, may_wait=for_start):
             right = False
             others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
+    if conflicts := [*name_problems(directories, node, _node_names(checked)), *sbd_slot_problems(directories, node)]:
+        right, others = False, [*others, *conflicts]
     lines = (*checked.lines, *lines, *map(render, others))
     return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
+
+
+def _node_names(checked: CheckedFiles) -> Sequence[str]:
+    """Return the configured node names, or an empty list if the file that lists them is unusable."""
+    if checked.config is None or checked.config.engine != "corosync":
+        return checked.named.nodes
+    from heartbeat.corosync.config_files import listed_nodes  # noqa: PLC0415 - slow to import
+
+    return [each.name for each in listed_nodes()]
 
 
 def running_status(directories: NodeDirectories) -> Status | None:

@@ -54,6 +54,7 @@ HOST_COMMANDS = {
     "console": "console.privileged.__main__:main",
     "install": "crmsh.tools.installation_commands:main_install",
     "uninstall": "crmsh.tools.installation_commands:main_uninstall",
+    "node-name": "crmsh.tools.node_name:main",
     "place": "crmsh.tools.installation_commands:main_place",
     "reopen-logs": "crmsh.tools.reopen_logs:main",
     "take-back": "crmsh.tools.installation_commands:main_take_back",

@@ -19,6 +19,7 @@ from ipc.log.record import Note
 from ipc.log.rotation import reopen_output
 from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
+from ipc.system.node_name import local_node_name
 from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -91,6 +92,7 @@ class ExecutorDaemon:
         The worker process that launches agents is started first, so that it initialises while the rest is being set up.
         """
         self._output = LogFile()
+        self._node_name = local_node_name()
         self._system_log = SystemLog("lrmd", environ.get(FACILITY_VARIABLE, ""))
         self._processes = AgentProcesses(self._begun, self._agent_ended, self._agent_lost)
         self._processes.start_worker()
@@ -591,8 +593,8 @@ class ExecutorDaemon:
             self._ended.set_result(code)
 
     def _log(self, note: Note) -> None:
-        self._system_log.send(os.uname().nodename, note)
-        self._output.write(log_line(os.uname().nodename, "lrmd", note))
+        self._system_log.send(self._node_name, note)
+        self._output.write(log_line(self._node_name, "lrmd", note))
 
 
 def _once_with_deadline(

@@ -7,7 +7,6 @@ import errno
 import mmap
 import os
 import re
-import socket
 import stat
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from signal import Signals
 
+from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
@@ -167,7 +167,7 @@ def check_by_file(call: Call, mount: Mount) -> None:
 def status_path(call: Call, directory: str) -> str:
     """Return the path of the status file for this resource instance on this node."""
     prefix = call.text("statusfile_prefix") or ".Filesystem_status/"
-    return f"{directory}/{prefix}{call.instance}_{socket.gethostname()}"
+    return f"{directory}/{prefix}{call.instance}_{local_node_name()}"
 
 
 @contextmanager

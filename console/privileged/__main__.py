@@ -19,6 +19,7 @@ from console.privileged.web_settings import WebSettings, path_of, peer_of, proxy
 from crmd.remote_access.credential_files import UnusableFile
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
+from ipc.system.node_name import local_node_name
 
 PORT = 7630
 """The default port, which is the same as Hawk's."""
@@ -45,7 +46,7 @@ def main(arguments: list[str] | None = None) -> int:
         "--at", type=path_of, metavar="/PATH", help="URL path under which the reverse proxy serves the console"
     )
     parser.add_argument(
-        "--node", default=socket.gethostname(), help="name of this node in the cluster (default: the host name)"
+        "--node", default=local_node_name(), help="name of this node in the cluster (default: the stored name)"
     )
     parser.add_argument(
         "--peer", type=peer_of, action="append", default=[], metavar="NODE=ADDRESS",

@@ -1,7 +1,6 @@
 """Reads the files that the haresources import needs: ha.cf, resource scripts and fencing parameter files."""
 
 import os
-import platform
 import re
 import subprocess
 import sys
@@ -15,6 +14,7 @@ from crmd.classic_import.primitives import FindScript, KnowsStatus, executable, 
 from crmd.classic_import.to_cib import ImportRefused, LegacySettings, plan_import
 from heartbeat.config.cib_import_settings import ForImport, StonithLine
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from ipc.text.config_file_errors import has_errors, render
 from lrmd.classes.heartbeat import HeartbeatClass
 from lrmd.classes.stonith import StonithClass
@@ -54,7 +54,7 @@ def read_ha_cf_in_subprocess(config: Path, node: str = "") -> ForImport:
     """
     command = [sys.executable, *(["-I"] if sys.flags.isolated else []), "-c", _READ_HA_CF]
     done = subprocess.run(
-        [*command, str(config / "ha.cf"), node or platform.node()], capture_output=True, timeout=30, check=False
+        [*command, str(config / "ha.cf"), node or local_node_name()], capture_output=True, timeout=30, check=False
     )
     if done.returncode:
         told = done.stderr.decode(errors="replace").strip()

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from cib.configuration import remote_nodes
 from crmsh.levels.command_framework import CommandError, ShellSession
+from ipc.system.node_name import local_node_name
 from lrmd.messages import AgentName, Operation
 from manage.actions.resource_test import ResourceTester, ResourceTestStep, primitives_to_test
 from manage.agents.agent_process import LocalAgentResult, run_agent_locally
@@ -104,7 +105,7 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
 
 def validate_resource(session: ShellSession, arguments: list[str]) -> None:
     """Run the agent's validate-all action on a resource's parameters, including uncommitted changes to them."""
-    operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", os.uname().nodename)
+    operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", local_node_name())
     _report_result(session, "validate", operation, run_agent_locally(operation))
 
 
@@ -117,7 +118,7 @@ def run_agent_action(session: ShellSession, arguments: list[str]) -> None:
             f"'{name}' is not in maintenance mode, so the cluster would interfere: run 'crm maintenance "
             f"on {name}' first"
         )
-    operation = operation_of(data, name, action, os.uname().nodename)
+    operation = operation_of(data, name, action, local_node_name())
     _report_result(session, action, operation, run_agent_locally(operation))
 
 
@@ -132,7 +133,7 @@ def try_resources(session: ShellSession, arguments: list[str]) -> None:
     members = session.copy.member_names()
     nodes = list(dict.fromkeys([*named, *(members if "--all" in arguments else ())]))
     if not nodes:
-        nodes = [os.uname().nodename]
+        nodes = [local_node_name()]
         if len(members) > 1:
             session.info(f"testing on {nodes[0]} only: add --all to test on every cluster node")
 

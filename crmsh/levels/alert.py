@@ -13,6 +13,7 @@ from crmd.alerts.environment import variables
 from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind, example_event
 from crmsh.levels.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from lrmd.agent_environment import base_environment
 from manage.common.crm_syntax_errors import did_you_mean
 
@@ -45,7 +46,7 @@ def test(session: ShellSession, arguments: list[str]) -> None:
     kind = next((each for each in KINDS if given == each or (not given and each in chosen[0].kinds)), None)
     if kind is None:
         raise CommandError(f"unknown event type '{given}': expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
-    event = example_event(kind, os.uname().nodename)
+    event = example_event(kind, local_node_name())
     if not chosen[0].wants(event) and kind not in chosen[0].kinds:
         session.warning(
             f"the cluster does not send {kind} events to '{chosen[0].id}': {_exclusion_reason(chosen[0], kind)}"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 import sys
@@ -21,6 +20,7 @@ from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc import entry_points
 from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
+from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from manage.actions.run_on_nodes import NodeResult, is_local_node, known_nodes, require_success, run_on
 from manage.cib_backend import BackendError
@@ -254,7 +254,7 @@ def _boot(action: str) -> Run:
         if not arguments and cluster_remote_nodes.runs_on_remote_node():
             cluster_remote_nodes.control_service(session, action)
         else:
-            nodes = _nodes(session, arguments or [os.uname().nodename])
+            nodes = _nodes(session, arguments or [local_node_name()])
             _run_by_node_type(session, nodes, ["systemctl", action, "heartbeat"], action)
 
     return run

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 import time
 
@@ -20,6 +19,7 @@ from host.adoption import (
     from_pacemaker,
     heartbeat_control,
     migrated_node_attributes,
+    pacemaker_control,
     ticket_transfer,
     unmigrated_settings,
 )
@@ -28,6 +28,7 @@ from host.adoption.from_pacemaker import PacemakerCluster
 from host.adoption.preflight import KEEP
 from host.joining.member_admission import ask_status
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import chosen_node_name, host_name, local_node_name
 from manage.actions.edit_configuration import set_property
 from manage.cib_backend import BackendError
 from manage.configuration.systemd_units_check import check_units
@@ -58,7 +59,8 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
         if from_heartbeat.is_adopted(NodeDirectories.from_environment()):
             cluster_adopt_heartbeat.roll_back(session)
         else:
-            _roll_back(session)
+            with chosen_node_name(local_node_name()):  # the rollback deletes the stored name
+                _roll_back(session)
         return
     if heartbeat_control.runs():
         if KEEP in arguments:
@@ -69,6 +71,12 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
         cluster_adopt_heartbeat.adopt(session)
         return
     theirs = run_step(lambda: from_pacemaker.inspect_cluster(keeps_corosync=KEEP in arguments))
+    name = host_name() if host_name() in theirs.names.values() else run_step(pacemaker_control.node_name)
+    with chosen_node_name(name):
+        _migrate(session, theirs)
+
+
+def _migrate(session: ShellSession, theirs: from_pacemaker.PacemakerCluster) -> None:
     refuse(from_pacemaker.migration_objections(theirs))
     _print_migration_summary(session, theirs)
     if session.dry_run:
@@ -130,7 +138,7 @@ def _wait_for_configuration(session: ShellSession) -> None:
 
 
 def _here() -> str:
-    return os.uname().nodename
+    return local_node_name()
 
 
 def _print_migration_summary(session: ShellSession, theirs: PacemakerCluster) -> None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 from cib.document import Document
 from crmd.classic_import.to_cib import describe
 from crmsh.levels.cluster_migration_helpers import refuse, run_step, wait_for_controller
@@ -12,6 +10,7 @@ from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
 from host.adoption import from_heartbeat
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import set_property
 from manage.configuration.systemd_units_check import check_units
 from manage.status.queries import running_on
@@ -42,7 +41,7 @@ def adopt(session: ShellSession) -> None:
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     run_step(lambda: from_heartbeat.adopt(classic, directories, session.info))
     wait_for_controller(session)
-    session.info(f"{os.uname().nodename} has been migrated to Pacekeeper")
+    session.info(f"{local_node_name()} has been migrated to Pacekeeper")
     if classic.active:
         names = ", then on ".join(classic.active)
         session.info(
@@ -72,7 +71,7 @@ def _check_peers_reachable(session: ShellSession, classic: from_heartbeat.Heartb
 
 def roll_back(session: ShellSession) -> None:
     """Roll this node back to Heartbeat without stopping its resources."""
-    here = os.uname().nodename
+    here = local_node_name()
     cib = session.read_cib()
     members = list(session.backend.client().state().members)
     busy = [name for name in members if running_on(cib, name)]

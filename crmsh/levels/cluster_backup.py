@@ -22,6 +22,8 @@ from crmsh.levels.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.json_documents import Files
+from crmsh.levels.setup_options import NODE_NAME, converted
+from heartbeat.config.ha_cf_values import node_name
 from host.backups import creation, restoring, running_node_detection
 from host.backups.archive import BackupOrigin
 from host.backups.restore_plan import RestorePlan, is_address, plan_restore
@@ -32,6 +34,7 @@ from host.joining.host_facts import other_software, this_machine
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import chosen_node_name, local_node_name
 from manage.cib_backend import BackendError
 from manage.common.tool_error import Failure
 
@@ -77,7 +80,19 @@ def _newest_document(session: ShellSession, directories: NodeDirectories) -> Doc
 
 @with_confirmation_flags
 def restore(session: ShellSession, arguments: list[str]) -> None:
-    """Restore this machine from a backup, as the node with the same host name."""
+    """Restore this machine from a backup, as the node with the same name."""
+    name, words, rest = local_node_name(), iter(arguments), []
+    for word in words:
+        option, equals, value = word.partition("=")
+        if option in NODE_NAME.names:
+            name = converted(option, value if equals else next(words, ""), node_name)
+        else:
+            rest.append(word)
+    with chosen_node_name(name):
+        _restore(session, rest)
+
+
+def _restore(session: ShellSession, arguments: list[str]) -> None:
     path, more, is_trial = _parse_arguments(session, arguments, "restore [-y] FILE [OLD=NEW…]")
     moved, saved, here = _parse_address_changes(more), creation.read(path), this_machine()
     node = plan_restore(saved, here, moved, str(path))

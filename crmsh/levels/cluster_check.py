@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
@@ -25,6 +24,7 @@ from host.joining.join_checks import about_resolving
 from host.joining.messages import Finding
 from host.joining.mtu_check import AddressPair, about_packets
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.cib_backend import BackendError
 from manage.common.suggested_fix import Remedy
@@ -48,7 +48,7 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
     took_ms = round((time.monotonic() - begun) * 1000)
-    here = os.uname().nodename
+    here = local_node_name()
     others = {
         member.node: member.taken.now for member in told.members if member.taken.now is not None and member.node != here
     }

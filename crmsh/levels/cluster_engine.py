@@ -40,6 +40,7 @@ from host.install.installed_paths import own_program
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from ipc.transport.safe_decoding import from_json
 from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
 from manage.cib_backend import BackendError
@@ -238,7 +239,7 @@ def _resume_change(
     Only the nodes in this node's partition are switched to `wanted`, because the others cannot be reached.
     """
     members = status.view.members if status and status.view else ()
-    here = [member.name for member in members] or [os.uname().nodename]
+    here = [member.name for member in members] or [local_node_name()]
     away = [name for name in voters(document) if name not in here]
     stays = status is not None and status.engine == wanted
     session.info(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 
 from crmsh.levels.cluster_info import machine_setup
@@ -10,6 +9,7 @@ from crmsh.levels.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
 from host.joining import firewalld
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import command_error_text, run_on
 from manage.common.option_parser import Option
 
@@ -47,7 +47,7 @@ def set_up(session: ShellSession, engine: str = "") -> None:
 def print_hint(session: ShellSession) -> None:
     """Explain how to open the ports if firewalld is running. crmsh would open them without being asked."""
     if shutil.which("firewall-cmd"):
-        (ran,) = run_on([os.uname().nodename], ["firewall-cmd", f"--query-service={_OWN}"], _COMMAND_S)
+        (ran,) = run_on([local_node_name()], ["firewall-cmd", f"--query-service={_OWN}"], _COMMAND_S)
         if ran.code in (1, 101):  # The service is not enabled, or its definition is not loaded.
             session.warning(
                 f"firewalld may block cluster traffic: use --firewalld, or run 'crm cluster init {STAGE}' on each node"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import time
 from collections.abc import Sequence
@@ -15,6 +14,7 @@ from heartbeat import systemd_unit
 from heartbeat.ip_addresses import canonical_address, is_ipv6, is_loopback, parsed
 from host.joining.host_facts import addresses_of
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from manage.actions import booth_files
 from manage.actions.booth_files import COMMAND_S, CONF, UNIT, BoothFiles
 from manage.actions.edit_configuration import edit, read_copy
@@ -72,7 +72,7 @@ def join(session: ShellSession, arguments: list[str]) -> None:
 
 def init_arbitrator(session: ShellSession, arguments: list[str]) -> None:
     """Make this machine the arbitrator of an existing geo cluster."""
-    options, here = _parse("geo_init_arbitrator", arguments, (_SOURCE,)), os.uname().nodename
+    options, here = _parse("geo_init_arbitrator", arguments, (_SOURCE,)), local_node_name()
     if machine_setup(session.backend).state == "running":
         raise CommandError("this machine is a cluster node: run the arbitrator on a machine outside the clusters")
     if not systemd_unit.has_unit(UNIT):

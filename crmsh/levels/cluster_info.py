@@ -18,6 +18,7 @@ from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.cib_backend import Backend, BackendError
 
 
@@ -25,7 +26,7 @@ class MachineSetup(Struct, frozen=True):
     """Whether this machine is set up as part of a cluster and, if so, the cluster's name, nodes and quorum state."""
 
     node: str
-    """The host name."""
+    """The node name. Before the setup, this is the host name."""
     state: Literal["new", "removed", "stopped", "running", "remote"]
     """`new` has no cluster files, `removed` has a CIB but no ha.cf, and `remote` is a remote or guest node."""
     interrupted: bool
@@ -62,7 +63,7 @@ def machine_setup(backend: Backend) -> MachineSetup:
 
     Query the controller if it is running, otherwise read the configuration files.
     """
-    directories, here = NodeDirectories.from_environment(), os.uname().nodename
+    directories, here = NodeDirectories.from_environment(), local_node_name()
     if directories.state.exists() and not os.access(directories.state, os.W_OK):
         raise CommandError(f"cannot examine {directories.state}: run the command as root", rc=exit_codes.NO_PERMISSION)
     interrupted = JoinFiles(directories).is_open

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import os
 import re
 import shlex
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 from crmsh.levels import cluster_firewalld, cluster_init_nodes, cluster_init_sbd
 from crmsh.levels.cluster_info import MachineSetup, machine_setup
@@ -25,7 +24,7 @@ from crmsh.levels.cluster_join import (
 from crmsh.levels.cluster_lock import locked
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.confirmations import can_prompt, require_live_cib
-from crmsh.levels.setup_options import applied
+from crmsh.levels.setup_options import applied, name_for_setup
 from crmsh.levels.unattended_setup import IF_NEEDED, SetupResult, read_secret_line, report_unchanged
 from heartbeat.config.corosync_conf import encoded
 from heartbeat.config.corosync_nodes import LINKS_MAX
@@ -52,6 +51,7 @@ from host.joining.member_admission import MemberAdmission
 from host.joining.messages import File, Interface
 from host.joining.static_cluster import KEY_CHARACTERS_MIN, local_links, parse_nodes, static_files
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.actions.ssh_logins import SshLogins
 from manage.common.option_parser import Parsed
@@ -65,13 +65,14 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     """Create a cluster on this machine, or run one stage of the setup."""
     require_live_cib(session)
     options = parse_arguments(arguments)
-    with applied(session, options) as logins:
+    with applied(session, options) as logins, ExitStack() as stack:
         if stage := next((each for each in STAGES if each.name in options.words), None):
             with locked(session, "init"):
                 stage.check(session, options, logins)
                 stage.set_up(session, options, logins)
             return
         wishes, entrance = for_new_cluster(options), JoinFiles(NodeDirectories.from_environment())
+        stack.enter_context(name_for_setup(options))
         if wishes.if_needed and _keep_existing(session, wishes, entrance):
             return
         _check_machine(session, entrance, wishes.engine or "heartbeat")
@@ -135,7 +136,7 @@ def _check_machine(session: ShellSession, entrance: JoinFiles, engine: Engine) -
     if has_cluster() and not session.force:
         text = "this machine already belongs to a cluster: run 'crm cluster start' to start it"
         raise CommandError(f"{text}, or use -F to move its files aside and create a new cluster")
-    found = [*about_name(os.uname().nodename), *other_software(but_corosync=True), *corosync_conflicts(engine)]
+    found = [*about_name(local_node_name()), *other_software(but_corosync=True), *corosync_conflicts(engine)]
     refuse_findings(session, found, "the cluster was not created")
 
 
@@ -177,7 +178,7 @@ def _configure_corosync(session: ShellSession, wishes: InitOptions, entrance: Jo
 
 def _create_from_corosync_conf(session: ShellSession, wishes: InitOptions, entrance: JoinFiles) -> None:
     """Create a one-node cluster with the existing corosync.conf."""
-    here, path = os.uname().nodename, config_files.CONF
+    here, path = local_node_name(), config_files.CONF
     if corosync_join.foreign_conf() is None:
         raise CommandError(f"{path} is not prepared for a new cluster: run 'crm cluster init corosync' first")
     root = local_corosync.read_root()
@@ -207,7 +208,7 @@ def _create_from_corosync_conf(session: ShellSession, wishes: InitOptions, entra
 def _create(
     session: ShellSession, wishes: InitOptions, entrance: JoinFiles, options: Parsed, logins: SshLogins
 ) -> None:
-    engine, here = wishes.engine or "heartbeat", os.uname().nodename
+    engine, here = wishes.engine or "heartbeat", local_node_name()
     nodes = parse_nodes(wishes.nodes) if wishes.nodes else {}
     links = local_links(nodes, here, list(interfaces())) if nodes else _links(session, wishes.links, wishes.ipv6)
     if engine == "corosync":

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
-
 from crmsh.levels import wizards
 from crmsh.levels.command_framework import CommandError, ShellSession
 from heartbeat.ip_addresses import parsed
 from host.joining.host_facts import interfaces, is_this_machine
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import run_on
 from manage.common.option_parser import REQUIRED, Option, Parsed
 
@@ -28,7 +27,7 @@ def check(session: ShellSession, options: Parsed) -> None:
     if not any(address in each.network for each in interfaces()):
         session.warning(f"{word} is not in a local network: {RESOURCE} may need the parameters nic and cidr_netmask")
         return
-    (ping,) = run_on([os.uname().nodename], ["ping", "-c1", "-W1", str(address)], _PING_S)
+    (ping,) = run_on([local_node_name()], ["ping", "-c1", "-W1", str(address)], _PING_S)
     if not ping.reached:
         session.warning(f"cannot check whether {word} is in use: {ping.err}")
     elif ping.code == 0:

@@ -17,6 +17,7 @@ from crmsh.levels.command_progress import wait_until_idle
 from crmsh.levels.confirmations import can_prompt
 from host.corosync import local_corosync
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from manage.actions import shared_disks
 from manage.actions.edit_configuration import edit, read_copy, set_property
 from manage.actions.resource_parameters import find_resource
@@ -85,7 +86,7 @@ def check(session: ShellSession, options: Parsed) -> None:
         text = f"add -s DISK, or configure fencing first and then run 'crm cluster init {wanted.kind}'"
         raise CommandError(f"{wanted.kind.upper()} requires fencing: {text}")
     _check_name(wanted, options.get("name"))
-    _check_machines(session, wanted, [os.uname().nodename], split_disks(options.all("sbd_device")))
+    _check_machines(session, wanted, [local_node_name()], split_disks(options.all("sbd_device")))
 
 
 def _check_name(wanted: _Filesystem, name: str) -> None:
@@ -172,7 +173,7 @@ def set_up(session: ShellSession, options: Parsed) -> None:
 
 
 def _run_here(*command: str) -> None:
-    outputs([os.uname().nodename], command, f"prepare the disks with {command[0]}", _FORMAT_S_MAX)
+    outputs([local_node_name()], command, f"prepare the disks with {command[0]}", _FORMAT_S_MAX)
 
 
 def _create_volume(session: ShellSession, wanted: _Filesystem, daemons: list[str]) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping, Sequence
 
 import msgspec
@@ -12,6 +11,7 @@ from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.setup_options import converted
 from host.joining.host_facts import is_this_machine
 from host.joining.invitation_control import VALID_MIN_OVER_SSH, invite
+from ipc.system.node_name import local_node_name
 from manage.actions.ssh_logins import Login, SshLogins, parse_login
 
 _JOIN_S = 3600.0
@@ -34,7 +34,7 @@ def check(session: ShellSession, logins: SshLogins, values: Sequence[str]) -> di
         if is_this_machine(login.host):
             continue
         setup = remote_setup(logins, login)
-        if setup.node in (*found, os.uname().nodename):
+        if setup.node in (*found, local_node_name()):
             raise CommandError(f"-N '{login.host}': the host name {setup.node} occurs twice: expected unique names")
         if setup.state in ("running", "remote"):
             raise CommandError(f"{login.host} belongs to another cluster: run 'crm cluster leave' there first")
@@ -56,7 +56,7 @@ def join_all(
         # On standard input, the token is hidden from the process list.
         ran = logins.run(login, script, given=invite(address, VALID_MIN_OVER_SSH, name).encode(), timeout_s=_JOIN_S)
         if ran.code:
-            remedy = f"run 'crm cluster join -c {os.uname().nodename}' on {', '.join(list(nodes)[position:])}"
+            remedy = f"run 'crm cluster join -c {local_node_name()}' on {', '.join(list(nodes)[position:])}"
             details = tuple(f"  {name}: {line}" for line in ran.err.splitlines())
             raise CommandError(f"the join of {name} failed: fix the cause, then {remedy}", details)
         for line in ran.err.splitlines():

@@ -19,6 +19,7 @@ from crmsh.levels.command_framework import CommandError, Completion, ShellSessio
 from crmsh.levels.setup_options import (
     COMMON,
     INTERFACE,
+    NODE_NAME,
     converted,
     reject_empty_values,
     reject_options,
@@ -99,6 +100,7 @@ _STACK = (
     Option("name", ("-n", "--name"), value=REQUIRED),
     Option("engine", ("--engine",), value=REQUIRED),
     Option("deadtime", ("--deadtime",), value=REQUIRED),
+    NODE_NAME,
     *_NETWORK,
 )
 _NEW_CLUSTER = (
@@ -111,7 +113,11 @@ _NEW_CLUSTER = (
     _VALID,
 )
 OPTIONS = (*COMMON, *_NEW_CLUSTER, *_STAGE_OPTIONS)
-_OPTIONS_BY_STAGE = {"corosync": _STACK, "cluster": (_VALID,), **{stage.name: stage.options for stage in STAGES}}
+_OPTIONS_BY_STAGE = {
+    "corosync": _STACK,
+    "cluster": (_VALID, NODE_NAME),
+    **{stage.name: stage.options for stage in STAGES},
+}
 """The stages `corosync` and `cluster` are the two halves of creating a cluster, so they are not in `STAGES`."""
 
 

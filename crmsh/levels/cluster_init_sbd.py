@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
-
 from crmsh.levels import sbd_changes, sbd_diskless, sbd_live, sbd_timing
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.command_progress import wait_until_idle
 from host.joining import node_service_control
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from manage.actions import sbd_fence_devices, sbd_profile, watchdog_devices
 from manage.actions.edit_configuration import read_copy
 from manage.actions.sbd import PACKAGES, SbdDaemon, query_sbd_daemons
@@ -33,7 +32,7 @@ def check(session: ShellSession, options: Parsed) -> None:
     if options.words:
         _check_cluster(session, options)
     else:
-        _check_machines(session, options, [os.uname().nodename])
+        _check_machines(session, options, [local_node_name()])
         if not node_service_control.has_unit():
             raise CommandError("init: -s and -S require the systemd unit heartbeat.service: run 'pacekeeper install'")
 
@@ -129,5 +128,5 @@ def _set_up_diskless(session: ShellSession, options: Parsed, nodes: list[str]) -
 
 def print_hint(session: ShellSession) -> None:
     """Point out SBD settings that a new cluster inherits from this machine. crmsh would discard them."""
-    if disks := query_sbd_daemons([os.uname().nodename])[0].disks:
+    if disks := query_sbd_daemons([local_node_name()])[0].disks:
         session.info(f"sbd is still configured to watch {', '.join(disks)}: run 'crm sbd purge' to disable it")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 import signal
 from collections.abc import Iterator, Sequence
@@ -19,8 +18,10 @@ from crmsh.levels.confirmations import can_prompt, require_live_cib
 from crmsh.levels.setup_options import (
     COMMON,
     INTERFACE,
+    NODE_NAME,
     applied,
     converted,
+    name_for_setup,
     reject_empty_values,
     reject_options,
 )
@@ -46,6 +47,7 @@ from host.joining.remote_node_client import join_as_remote
 from host.joining.repeated_join import confirm_membership, is_used_token, remember_token
 from host.joining.token import InvalidToken, JoinToken
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.cib_backend import BackendError
 from manage.common.option_parser import REQUIRED, Option, Parsed, parse
@@ -56,6 +58,7 @@ _KINDS: dict[str, Kind] = {"--remote": "remote", "--guest": "guest"}
 _USAGE = "usage: add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]"
 _CLUSTER_NODE = Option("cluster_node", ("-c", "--cluster-node"), value=REQUIRED)
 _JOIN_OPTIONS = (
+    NODE_NAME,
     INTERFACE,
     Option("if_needed", (IF_NEEDED,)),
     cluster_firewalld.OPTION,
@@ -232,9 +235,11 @@ def join(session: ShellSession, arguments: list[str]) -> None:
                 raise CommandError(
                     "join: -c has no dry run, because it creates an invitation: use a token from 'crm cluster add'"
                 )
-            _use_invitation(session, options, *_fetch_invitation(options, logins))
+            with name_for_setup(options):
+                _use_invitation(session, options, *_fetch_invitation(options, logins))
         else:
-            _use_invitation(session, options, *_read_invitation(session, options))
+            with name_for_setup(options):
+                _use_invitation(session, options, *_read_invitation(session, options))
 
 
 def _take_stage(options: Parsed) -> str:
@@ -249,7 +254,7 @@ def _take_stage(options: Parsed) -> str:
 
 
 def _use_invitation(session: ShellSession, options: Parsed, where: tuple[str, int], token: JoinToken) -> None:
-    directories, here = NodeDirectories.from_environment(), os.uname().nodename
+    directories, here = NodeDirectories.from_environment(), local_node_name()
     entrance, standby = JoinFiles(directories), options.has("standby")
     if entrance.is_open and not session.dry_run and has_joined(session.backend, here):
         if options.has("if_needed"):
@@ -317,7 +322,7 @@ def _fetch_invitation(options: Parsed, logins: SshLogins) -> tuple[tuple[str, in
         raise CommandError("join: -c obtains its own invitation, so it cannot be used with an address or a token")
     login = converted("-c", options.get("cluster_node"), parse_login)
     script = f'pacekeeper crm cluster add "$1" {VALID} {VALID_MIN_OVER_SSH}'
-    line = logins.output(login, "create an invitation", script, os.uname().nodename).strip()
+    line = logins.output(login, "create an invitation", script, local_node_name()).strip()
     if (command := _JOIN_COMMAND.fullmatch(line)) is None:
         raise CommandError(f"'crm cluster add' printed no join command on {login.host}: run it there for details")
     return parse_endpoint(command[1]), _token(command[2])
@@ -452,7 +457,7 @@ def _join_as_remote(
 def _join(
     session: ShellSession, inviting: InviterConnection, examined: JoinFindings, entrance: JoinFiles, standby: bool
 ) -> None:
-    welcome, here = examined.welcome, os.uname().nodename
+    welcome, here = examined.welcome, local_node_name()
     can_prompt(session)
     if welcome.replaceable:
         text = f"the cluster already has an offline node named {here}"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 
 from crmsh.levels.command_framework import CommandError, ShellSession
@@ -15,6 +14,7 @@ from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.cib_backend import BackendError
 
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
@@ -23,7 +23,7 @@ TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
 def warn_offline_nodes(session: ShellSession, off: Sequence[str]) -> None:
     """Print how to update each node that was offline when the node list changed."""
     for name in off:
-        ways = f"run 'crm corosync pull {os.uname().nodename}' on that node, or 'crm cluster add {name}' on this one"
+        ways = f"run 'crm corosync pull {local_node_name()}' on that node, or 'crm cluster add {name}' on this one"
         session.warning(f"{name} is offline and cannot rejoin with its old corosync.conf: {ways}")
 
 
@@ -108,7 +108,7 @@ def _set_token(session: ShellSession, token_ms: int) -> None:
         raise CommandError(
             text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
         )
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
     if config is not None and config.watchdog and (old := rollout.with_fixed_watchdog):
         text = (
             f"timing: the Pacekeeper version on {', '.join(old)} or on the DC is too old to change the watchdog timeout"

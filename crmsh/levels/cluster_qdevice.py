@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 import time
 from collections.abc import Sequence
@@ -24,6 +23,7 @@ from host.corosync.qnetd_server import PORT_DEFAULT, QnetdServer
 from host.corosync.quorum_device import Device
 from host.joining.host_facts import is_this_machine
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import command_error_text, run_on
 from manage.actions.ssh_logins import Login, SshLogins, parse_login
 from manage.common.option_parser import REQUIRED, Option, Parsed
@@ -56,7 +56,7 @@ def check(session: ShellSession, options: Parsed, logins: SshLogins) -> tuple[De
         members, cluster = list(rollout.rings), rollout.root.get("totem.cluster_name")
         is_configured = bool(rollout.root.below("quorum.device"))
     else:
-        members, cluster, is_configured = [os.uname().nodename], node_list.ring_name(options.get("name")), False
+        members, cluster, is_configured = [local_node_name()], node_list.ring_name(options.get("name")), False
     if is_this_machine(device.host) or device.host in members:
         raise CommandError(f"{_HOST} '{device.host}': expected a machine outside the cluster")
     _check_programs(members, device)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 
 from cib.values.attribute_names import base_name
@@ -11,6 +10,7 @@ from crmsh.levels.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
 from host.restarting.cluster_facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import BackendError, LiveBackend
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
@@ -23,7 +23,7 @@ def check(session: ShellSession, nodes: Sequence[str]) -> bool:
     Return True if they can, and raise CommandError if not. Return False if the cluster is unreachable from here; the
     check must then be run on each of those nodes.
     """
-    own, on_corosync = os.uname().nodename, local_corosync.is_engine()
+    own, on_corosync = local_node_name(), local_corosync.is_engine()
     names = [own if is_local_node(name) else name for name in nodes] or [own]
     try:
         facts = gather(session.backend.client())
@@ -45,7 +45,7 @@ def check_corosync_stop(nodes: Sequence[str]) -> None:
             document = LiveBackend(client=client).parsed()
     except (ClientError, BackendError):
         return
-    names = {os.uname().nodename if is_local_node(name) else name for name in nodes or ["localhost"]}
+    names = {local_node_name() if is_local_node(name) else name for name in nodes or ["localhost"]}
     services = {each.get("id"): corosync_dependent_service(each) for each in document.root.iter("primitive")}
     for each in (inner for top in read_status(document).resources for inner in top.primitives()):
         service = services.get(base_name(each.id))

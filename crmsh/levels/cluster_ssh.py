@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 
 from crmsh.levels.cluster_info import machine_setup
 from crmsh.levels.cluster_init_nodes import remote_setup
 from crmsh.levels.command_framework import CommandError, ShellSession
 from crmsh.levels.setup_options import converted
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import NodeResult, run_on
 from manage.actions.ssh_keys import RunScript, exchange_keys
 from manage.actions.ssh_logins import STEP_S, Login, SshLogins, parse_login
@@ -25,7 +25,7 @@ def join(session: ShellSession, logins: SshLogins, host: str, *, whole_cluster: 
     """Exchange keys with `[USER@]HOST` and, with `whole_cluster`, with the other nodes of its cluster."""
     if not host:
         raise CommandError("join: this stage exchanges ssh keys with a cluster node: specify the node with -c HOST")
-    here, first = os.uname().nodename, converted("-c", host, parse_login)
+    here, first = local_node_name(), converted("-c", host, parse_login)
     others = [first]
     if whole_cluster:
         setup = remote_setup(logins, first)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable
 from importlib import import_module
@@ -18,6 +17,7 @@ from crmsh.invocation.preferences import PREFERENCES
 from crmsh.invocation.terminal_messages import has_colours, write_message
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.system.node_name import local_node_name
 from manage.cib_backend import Backend, read_cib
 from manage.common.tool_error import Failure
 from manage.language.secret_values import PATTERNS
@@ -208,7 +208,7 @@ class ShellSession(Struct, eq=False):
         """The prompt, such as `crm(live/node1)configure# `. A `*` before the `#` indicates pending changes."""
         names = "/".join(level.name for level in self.path[1:])
         pending = "*" if self.has_copy and self.copy.changed else ""
-        return f"crm({self.backend.name}/{os.uname().nodename}){names}{pending}# "
+        return f"crm({self.backend.name}/{local_node_name()}){names}{pending}# "
 
     @property
     def obscured(self) -> tuple[str, ...]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 
 from crmd.client_errors import ClientError
@@ -14,6 +13,7 @@ from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
 from host.joining.ca_rotation import rotate_authority
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.key_rotation import rotate_key
 
 
@@ -37,7 +37,7 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
         text = f"{name} is offline and cannot rejoin with the old key: run 'crm cluster add {name}' on this node"
         session.warning(f"{text}, then run the printed command on {name}")
     path = NodeDirectories.from_environment().config
-    config = read_ha_cf(path / "ha.cf", os.uname().nodename).config
+    config = read_ha_cf(path / "ha.cf", local_node_name()).config
     if config is not None and config.arbiter is not None:
         text = f"the arbiter {config.arbiter.name} cannot vote until you copy the new key to it"
         session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {config.arbiter.name}:/etc/ha.d/")

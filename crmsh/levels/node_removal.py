@@ -8,7 +8,6 @@ would leave the last node without quorum.
 
 from __future__ import annotations
 
-import os
 import time
 from contextlib import suppress
 from functools import partial
@@ -36,6 +35,7 @@ from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, lea
 from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.cleanup_targets import confirm_forced_removal
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
@@ -92,7 +92,7 @@ def _remove_named(session: ShellSession, arguments: list[str]) -> None:
     if not names or not all(map(str.strip, names)):
         raise CommandError("remove: no node was given; usage: remove [-F] [-y] NODE…")
     names = _as_configured(session, names)
-    if force and names == [os.uname().nodename] and IF_NEEDED not in options:
+    if force and names == [local_node_name()] and IF_NEEDED not in options:
         _remove_local(session, names[0])
         session.report(SetupResult("changed"))
         return
@@ -184,7 +184,7 @@ def nodes_of_stack() -> list[str]:
         with local_corosync.conf_errors_as_failure():
             return [node.name for node in node_list.listed(local_corosync.read_root())]
     path = NodeDirectories.from_environment().config / "ha.cf"
-    config = read_ha_cf(path, os.uname().nodename).config
+    config = read_ha_cf(path, local_node_name()).config
     if config is None:
         raise CommandError(f"{path} has errors: run 'heartbeat check' for details")
     return list(config.nodes)

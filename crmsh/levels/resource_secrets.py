@@ -16,6 +16,7 @@ from crmsh.levels.remote_administration import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from manage.actions.run_on_nodes import known_nodes
@@ -68,7 +69,7 @@ def _nodes(session: ShellSession) -> list[str]:
 
     With a CIB file, return only this node, because the file may describe another cluster.
     """
-    return known_nodes(session.backend) if session.backend.live else [os.uname().nodename]
+    return known_nodes(session.backend) if session.backend.live else [local_node_name()]
 
 
 def _in_cib(session: ShellSession, of: Secret) -> str | None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 from cib.configuration import cluster_options
 from cib.values.attribute_names import base_name
 from crmsh.invocation.cib_selection import live_backend
@@ -16,6 +14,7 @@ from host.corosync.config_change_risks import file_risks
 from host.corosync.config_rollout import Rollout, refuse
 from host.joining import node_service_control
 from host.joining.bootstrap import wait_until_it_runs
+from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import set_property
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from manage.status.queries import running_on
@@ -30,7 +29,7 @@ def check(session: ShellSession, rollout: Rollout, text: str) -> None:
         refuse([risk for risk in rollout.risks(root) if risk.kind == "fencing"], can_force=True)
     problem = "a one-node cluster must restart Corosync for this change"
     cib = session.read_cib()
-    running = set(map(base_name, running_on(cib, os.uname().nodename)))
+    running = set(map(base_name, running_on(cib, local_node_name())))
     for primitive in cib.iter("primitive"):
         if primitive.get("id") in running and (service := corosync_dependent_service(primitive)):
             raise CommandError(f"{problem}, which {service} does not survive: stop {primitive.get('id')} first")
@@ -62,7 +61,7 @@ def _needs_maintenance(session: ShellSession) -> bool:
     """Return whether a restart would stop a resource other than a fence device."""
     cib = session.read_cib()
     devices = {each.get("id") for each in cib.iter("primitive") if each.get("class") == "stonith"}
-    is_used = any(base_name(name) not in devices for name in running_on(cib, os.uname().nodename))
+    is_used = any(base_name(name) not in devices for name in running_on(cib, local_node_name()))
     return is_used and not cluster_options(session.backend.parsed()).maintenance_mode
 
 

@@ -13,6 +13,7 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
+from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
 from manage.actions.run_on_nodes import known_nodes
@@ -74,7 +75,7 @@ def _execute(call: ToolCall) -> int:
             "delete: see --help"
         )
     backend = open_backend()
-    nodes = known_nodes(backend) if backend.live else [os.uname().nodename]
+    nodes = known_nodes(backend) if backend.live else [local_node_name()]
     if words[0] == "sync" or (no_cib and words[0] in ("set", "delete")):
         reject_on_trial_copy(backend, f"'{words[0]}'")
     if words[0] == "sync":

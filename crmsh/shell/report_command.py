@@ -23,6 +23,7 @@ from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, re
 from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from ipc.version import VERSION
 from manage.actions.run_on_nodes import known_nodes
 from manage.cib_backend import Backend, BackendError
@@ -96,7 +97,7 @@ def make_report(
         raise Failure(exit_codes.EXISTS, f"{target} exists: name another destination, or replace it with -Z")
     if target.is_dir() and not (target / ANALYSIS).is_file():
         raise Failure(exit_codes.EXISTS, f"{target} is a directory but not a report, so it was not replaced")
-    here = os.uname().nodename
+    here = local_node_name()
     try:
         above = target.absolute().parent
         remove_abandoned(above, ".crm-report-")
@@ -129,7 +130,7 @@ def make_report(
 def _adapt(top: Path, nodes: list[str]) -> None:
     for part in filter(Path.is_dir, list(top.iterdir())):
         adapt(part, nodes)
-    told = f"Date: {time.ctime()}\nBy: crm report of Pacekeeper {VERSION} on {os.uname().nodename}\n"
+    told = f"Date: {time.ctime()}\nBy: crm report of Pacekeeper {VERSION} on {local_node_name()}\n"
     (top / DESCRIPTION).write_text(told, encoding="utf-8")
 
 
@@ -158,7 +159,7 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
     """Return the lines of the report's summary, analysis.txt."""
     zone = process_zone()
     frame = f"{show_time(request.since, zone)} to {show_time(request.until, zone)}"
-    lines = [f"Cluster report from {frame}", f"Created on {os.uname().nodename}", ""]
+    lines = [f"Cluster report from {frame}", f"Created on {local_node_name()}", ""]
     if problems:
         lines += ["Missing:", *(f"  {problem}" for problem in problems), ""]
     if not request.analysis:
@@ -209,7 +210,7 @@ def _stream(backend: Backend, request: ReportRequest, out: BinaryIO) -> list[str
 
     Return a list of the items that could not be collected.
     """
-    here = os.uname().nodename
+    here = local_node_name()
     remove_abandoned(None, "crm-report-")
     with WorkingDirectory(None, "crm-report-") as place:
         problems = _own_part(place, here, request, backend)

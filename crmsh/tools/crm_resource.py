@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
 from cib.catalogue.resource_meta import RESOURCE_META
@@ -19,6 +18,7 @@ from crmsh.tools.crm_resource_operations import history
 from crmsh.tools.crm_resource_parameters import delete_value, get_value, print_value, set_value
 from crmsh.tools.resource_agent_actions import run_agent_action
 from ipc import exit_codes
+from ipc.system.node_name import local_node_name
 from manage.actions.constraint_listing import add_listing, listing
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
@@ -212,7 +212,7 @@ def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
         return
     if action in _FOR_ALL_NODES:
         raise UsageError(f"--{action} applies to all nodes: it cannot be limited to {node} with --node")
-    if action in _ON_THIS_NODE and node.lower() != os.uname().nodename.lower():
+    if action in _ON_THIS_NODE and node.lower() != local_node_name().lower():
         raise UsageError(f"--{action} works only on the local machine: run it on {node}")
     if action in _ABOUT_THE_STATUS and node not in (each.name for each in read_status(backend.parsed()).nodes):
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")

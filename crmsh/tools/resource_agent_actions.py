@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
 from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
+from ipc.system.node_name import local_node_name
 from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
 from manage.agents.agent_process import LocalAgentResult, run_agent_locally
@@ -42,7 +42,7 @@ def run_agent_action(call: ToolCall, backend: Backend) -> int:
     if given.has("resource"):
         if ACTIONS[option] not in _READ_ONLY_ACTIONS and not given.has("force"):
             reject_on_trial_copy(backend, f"--{option} without --force")
-        operation = operation_of(backend.read(), given.get("resource"), ACTIONS[option], os.uname().nodename, limit_ms)
+        operation = operation_of(backend.read(), given.get("resource"), ACTIONS[option], local_node_name(), limit_ms)
         if operation.action in _MAKES_ACTIVE and not given.has("force"):
             _refuse_active(backend.read(), given.get("resource"), operation.action)
         operation.parameters.update(overrides)
@@ -73,7 +73,7 @@ def _ended(call: ToolCall, code: int, last: str) -> int:
 
 def _refuse_active(data: bytes, name: str, action: str) -> None:
     """Reject a manual start or promotion of a resource that is active elsewhere. Running it twice can corrupt data."""
-    elsewhere = [node for node, _ in places_of(data, name) if node != os.uname().nodename]
+    elsewhere = [node for node, _ in places_of(data, name) if node != local_node_name()]
     if elsewhere:
         raise Failure(
             exit_codes.UNSAFE,

@@ -131,7 +131,7 @@ def read_ha_cf(path: Path, local_node: str) -> HaConfigResult:
 
 
 def parse_ha_cf(data: bytes, path: Path, local_node: str) -> HaConfigResult:
-    """Parse the content of ha.cf. `local_node` is what `uname -n` prints here."""
+    """Parse the content of ha.cf. `local_node` is the name of the local node."""
     parser = _Parser(path)
     if len(data) > FILE_BYTES_MAX:
         parser.report("error", 0, "the file is too long", expected=f"at most {FILE_BYTES_MAX} bytes")
@@ -307,7 +307,7 @@ class _Parser:
         elif local_node not in first:
             listed = ", ".join(first)
             expected = (
-                "ha.cf to list this machine's host name (`uname -n`) in a node directive, but the listed "
+                "ha.cf to list this machine's node name (by default, `uname -n`) in a node directive, but the listed "
                 f"nodes are {listed}"
             )
             self.report("error", draft.seen["node"], "node: this machine is not among the nodes", local_node, expected)

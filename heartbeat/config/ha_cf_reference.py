@@ -70,7 +70,7 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         _NODES,
         "node",
         "none",
-        "Lists the cluster nodes by the names that 'uname -n' prints. The directive is required and can be repeated. "
+        "Lists the cluster nodes by name, normally their host names. The directive is required and can be repeated. "
         "List every node, including the local one. Once the cluster has formed, quorum uses the cluster's stored "
         "node list, so editing this line does not change the number of votes.",
         init="the local node's name",

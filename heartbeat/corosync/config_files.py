@@ -15,6 +15,7 @@ from pathlib import Path
 import msgspec
 
 from heartbeat.config.corosync_conf import BYTES_MAX, BadConf, Section, config_digest, decoded, parse
+from heartbeat.config.corosync_nodes import ListedNode, listed
 from heartbeat.corosync.library_bindings import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, call_with_timeout
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.runtime_config import CONFIGURATION, is_encrypted
@@ -42,6 +43,14 @@ def read_conf(path: Path) -> str:
     """
     with path.open("rb") as file:
         return decoded(file.read(BYTES_MAX + 1))
+
+
+def listed_nodes() -> list[ListedNode]:
+    """Return the nodes in corosync.conf, or an empty list if the file is missing or invalid."""
+    try:
+        return listed(parse(read_conf(CONF)))
+    except (OSError, BadConf):
+        return []
 
 
 def key_file(root: Section) -> Path:

@@ -15,15 +15,14 @@ from functools import partial
 from pathlib import Path
 
 from heartbeat import systemd_unit
-from heartbeat.config.corosync_conf import BadConf, parse
-from heartbeat.config.corosync_nodes import listed
-from heartbeat.corosync.config_files import CONF, read_conf
+from heartbeat.corosync.config_files import listed_nodes
 from heartbeat.network.interfaces import is_local, look_up
 from heartbeat.network.links import LinkError, resolve
 from heartbeat.network.name_lookup import FULL_WAIT_S, RETRY_S, NameLookup, wait_for_all
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_problem
+from ipc.system.node_name import host_name, local_node_name
 
 _LOCK = "network-wait.lock"
 _FLOCK = struct.Struct("@hhqqi4x")
@@ -38,10 +37,7 @@ def missing_prerequisite(node: str) -> str:
     Errors in corosync.conf are left to the other checks. One local address is enough, because knet uses the other links
     when their addresses appear. Without any, the node could gain quorum alone while it cannot hear its peers.
     """
-    try:
-        nodes = listed(parse(read_conf(CONF)))
-    except (OSError, BadConf):
-        return ""
+    nodes = listed_nodes()
     own = next((list(each.addresses.values()) for each in nodes if each.name == node), [])
     if not own:
         return ""
@@ -52,7 +48,7 @@ def missing_prerequisite(node: str) -> str:
             lookup.address()
     except LinkError as error:
         return str(error)
-    if node.partition(".")[0] != os.uname().nodename.partition(".")[0]:
+    if node.partition(".")[0] != host_name().partition(".")[0]:
         own = own[:1]  # Corosync then identifies the local node by its first address
     return "" if any(map(_is_configured, own)) else f"this machine does not have the address {' or '.join(own)}"
 
@@ -105,4 +101,4 @@ def waiting_process(run: Path) -> int:
 
 
 if __name__ == "__main__":
-    wait_for_network(NodeDirectories.from_environment().run, os.uname().nodename)
+    wait_for_network(NodeDirectories.from_environment().run, local_node_name())

@@ -100,7 +100,7 @@ def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSetting
             else "this node is not in the running Corosync's nodelist"
         )
         raise RingUnusable(
-            listed, f"the nodelist entry with nodeid {local} to contain 'name: {name}', this machine's host name"
+            listed, f"the nodelist entry with nodeid {local} to contain 'name: {name}', this machine's node name"
         )
     token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
     try:
@@ -134,7 +134,7 @@ def check_file(root: Section, name: str) -> None:
     _check_provider(keys)
     if name not in names:
         expected = (
-            f"a nodelist entry that contains 'name: {name}', this machine's host name (listed nodes: "
+            f"a nodelist entry that contains 'name: {name}', this machine's node name (listed nodes: "
             f"{', '.join(names) or 'none'})"
         )
         raise RingUnusable("this machine is not in nodelist", expected)

@@ -97,7 +97,7 @@ class LocalNode:
     bind: str | None
     """This node's address on unicast links, if several nodes share a machine."""
     is_machine: bool
-    """Whether the node has the machine's host name. Only then may it reboot the machine."""
+    """Whether this is the machine's own node, not one named by `--node`. Only then may it reboot the machine."""
 
 
 class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):

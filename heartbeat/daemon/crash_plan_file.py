@@ -10,6 +10,7 @@ from pathlib import Path
 import msgspec
 
 from heartbeat.crash_announcement_plan import CrashAnnouncementPlan
+from ipc.system.node_name import local_node_name
 from ipc.transport.safe_decoding import from_msgpack
 
 _NAME = "last-words.plan"
@@ -46,7 +47,7 @@ def load_plan(run: Path) -> SavedPlan | None:
         return None
     except (ValueError, msgspec.DecodeError):
         return SavedPlan(
-            CrashAnnouncementPlan(os.uname().nodename, (), (), (), (), None), dict(os.environb), on_corosync=False
+            CrashAnnouncementPlan(local_node_name(), (), (), (), (), None), dict(os.environb), on_corosync=False
         )
 
 

@@ -7,7 +7,6 @@ interrupted and repeated. An interrupted change can therefore be completed or ro
 from __future__ import annotations
 
 import fcntl
-import os
 import time
 from pathlib import Path
 
@@ -33,6 +32,7 @@ from host.joining.member_admission import ask_status
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.system.node_name import local_node_name
 from ipc.text.config_file_errors import render
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
@@ -173,14 +173,14 @@ def _ha_cf_for(engine: Engine, directories: NodeDirectories) -> bytes:
     if engine == "corosync":
         text = stack_config_conversion.ha_cf_for_corosync(text)
     else:
-        initdead, name = configuration(directories).initdead, os.uname().nodename
+        initdead, name = configuration(directories).initdead, local_node_name()
         text = stack_config_conversion.ha_cf_for_heartbeat(text, initdead, ring(), name, tuple(interfaces()))
     _checked(encoded(text), directories, f"cannot be converted for 'engine {engine}'")
     return encoded(text)
 
 
 def _checked(data: bytes, directories: NodeDirectories, what: str) -> HaConfig:
-    result = parse_ha_cf(data, directories.config / HA_CF, os.uname().nodename)
+    result = parse_ha_cf(data, directories.config / HA_CF, local_node_name())
     if result.config is None:
         errors = tuple(render(problem) for problem in result.problems if problem.severity == "error")
         raise Failure(exit_codes.CONFIG, f"{HA_CF} {what}", errors)

@@ -9,7 +9,6 @@ resources until all nodes have migrated (`crmd.recorded.other_cluster_manager`).
 
 from __future__ import annotations
 
-import os
 import re
 import shutil
 import socket
@@ -37,6 +36,7 @@ from host.joining.messages import File, Finding
 from host.joining.node_removal import deconfigure
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from ipc.text.config_file_errors import render
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
@@ -64,7 +64,7 @@ class HeartbeatCluster(msgspec.Struct, frozen=True):
     @property
     def others(self) -> tuple[str, ...]:
         """The names of the other nodes."""
-        return tuple(node for node in self.config.nodes if node != os.uname().nodename)
+        return tuple(node for node in self.config.nodes if node != local_node_name())
 
     def runs(self, *, here: bool) -> bool:
         """Return whether any service runs on this node or, if `here` is false, on another node."""
@@ -79,7 +79,7 @@ class HeartbeatCluster(msgspec.Struct, frozen=True):
         return (each for each in self.plan.constraints if isinstance(each, PlannedPreference))
 
     def _is_own(self, line: PlannedPreference) -> bool:
-        return line.node == os.uname().nodename
+        return line.node == local_node_name()
 
 
 class _RollbackState(msgspec.Struct, frozen=True):
@@ -90,7 +90,7 @@ class _RollbackState(msgspec.Struct, frozen=True):
 
 def inspect_cluster(directories: NodeDirectories) -> HeartbeatCluster:
     """Read the configuration and state of the Heartbeat cluster. Raises Failure."""
-    here, path = os.uname().nodename, directories.config / HA_CF
+    here, path = local_node_name(), directories.config / HA_CF
     read = read_ha_cf(path, here)
     if read.config is None:
         errors = tuple(f"  {render(problem)}" for problem in read.problems if problem.severity == "error")
@@ -250,7 +250,7 @@ def will_fence(directories: NodeDirectories) -> bool:
     """Return whether classic Heartbeat would fence unreachable nodes after a rollback, according to the saved original
     ha.cf.
     """
-    found = parse_ha_cf(_read_rollback_state(directories).files[HA_CF], directories.config / HA_CF, os.uname().nodename)
+    found = parse_ha_cf(_read_rollback_state(directories).files[HA_CF], directories.config / HA_CF, local_node_name())
     return found.config is not None and bool(found.config.stonith)
 
 

@@ -9,7 +9,6 @@ docs/design/shutdown.md for why this is safe.
 
 from __future__ import annotations
 
-import os
 import shlex
 import shutil
 from collections.abc import Callable, Iterator
@@ -60,6 +59,7 @@ from host.joining.messages import File, Finding
 from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import forget_node_name, local_node_name
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
 
@@ -92,7 +92,7 @@ class PacemakerCluster(msgspec.Struct, frozen=True):
     @property
     def others(self) -> tuple[str, ...]:
         """The other nodes on which Pacemaker still runs."""
-        here = os.uname().nodename
+        here = local_node_name()
         return tuple(state.uname for state in node_states(self.document) if state.crmd and state.uname != here)
 
 
@@ -122,7 +122,7 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     """Yield the problems that prevent this node from migrating now."""
     configuration = theirs.document.section("configuration")
     assert configuration is not None
-    machine = os.uname().nodename
+    machine = local_node_name()
     sbd, is_marked = pacemaker_control.sbd(), pacemaker_maintenance.are_in(theirs.document)
     yield from objections(theirs.corosync, configuration, machine, sbd, keeps_corosync=theirs.keeps_corosync)
     if theirs.keeps_corosync:
@@ -171,7 +171,7 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
     Return Pacemaker's last CIB, from which the caller must copy the states of any geo-cluster tickets. On error,
     restart Pacemaker and raise Failure.
     """
-    here, entrance = os.uname().nodename, JoinFiles(directories)
+    here, entrance = local_node_name(), JoinFiles(directories)
     entrance.roll_back()  # Clean up after an interrupted attempt.
     tell("putting Pacemaker in maintenance mode")
     pacemaker_control.set_option("maintenance-mode", "true")
@@ -254,7 +254,7 @@ def _pacemaker_nodes(ours: Document) -> set[str]:
     others = [node for node in nodes(ours) if node.id not in cpg_groups.with_ours(groups)]
     running = cpg_groups.with_pacemaker(groups)
     found = {node.uname for node in others if node.id in running or OTHER_MANAGER in node.attributes}
-    return found - {os.uname().nodename}
+    return found - {local_node_name()}
 
 
 def read_rollback_state(directories: NodeDirectories) -> RollbackState:
@@ -275,7 +275,7 @@ def roll_back(
     maintenance. Raises Failure.
     """
     enabled = read_rollback_state(directories).enabled
-    here = os.uname().nodename
+    here = local_node_name()
     noted = next((transferable_attributes(ours, node.id) for node in nodes(ours) if node.uname == here), {})
     cib_secrets.write_pacemaker_secrets(cib_secrets.read_own_secrets(directories))
     tell("stopping Pacekeeper; the services keep running")
@@ -310,6 +310,7 @@ def _retire_own_files(directories: NodeDirectories) -> None:
     Corosync's files remain, because Pacemaker needs them.
     """
     (directories.config / HA_CF).rename(directories.config / f"{HA_CF}{REMOVED}")
+    forget_node_name(directories)
     shutil.rmtree(directories.config / remote_node_certificates.DIRECTORY, ignore_errors=True)
 
 

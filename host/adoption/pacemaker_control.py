@@ -33,6 +33,11 @@ def read_cib() -> Document:
     return Document.from_bytes(_tool("cibadmin", "--query").encode(), "Pacemaker's CIB")
 
 
+def node_name() -> str:
+    """Return Pacemaker's name for this node. Raises Failure."""
+    return _tool("crm_node", "--name").strip()
+
+
 def corosync_runtime() -> str:
     """Return Corosync's runtime keys as corosync-cmapctl prints them. Raises Failure."""
     return _tool("corosync-cmapctl", "runtime")

@@ -33,7 +33,7 @@ class Sbd(Struct, frozen=True):
 def objections(
     corosync: Corosync, configuration: Element, machine: str, sbd: Sbd | None, *, keeps_corosync: bool = False
 ) -> Iterator[Finding]:
-    """Yield the problems that prevent a migration without downtime. `machine` is the output of `uname -n`."""
+    """Yield the problems that prevent a migration without downtime. `machine` is the local node's name."""
     for primitive in configuration.iter("primitive", "template"):
         kind = (primitive.get("type") or "").lower()
         if not keeps_corosync and (needs := corosync_dependent_service(primitive)):

@@ -30,6 +30,7 @@ from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
@@ -52,7 +53,7 @@ def stored_document(directories: NodeDirectories) -> Document:
 
 def create_backup(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:
     """Return a backup of a CIB and this node's files. Raises Failure and OSError."""
-    here = os.uname().nodename
+    here = local_node_name()
     ha_cf = read_ha_cf(directories.config / HA_CF, here).config
     if ha_cf is None or not (directories.config / AUTHKEYS).exists():
         text = (

@@ -69,7 +69,7 @@ def plan_restore(backup: Backup, here: Machine, moved: Mapping[str, str], source
     nodes = voters(document) or saved.nodes
     if here.name not in nodes:
         text = f"the host name {here.name} does not match any node in {source} ({', '.join(nodes)})"
-        raise Failure(exit_codes.CONFIG, f"{text}. Run 'hostnamectl set-hostname NAME' with one of these names")
+        raise Failure(exit_codes.CONFIG, f"{text}. Add '--node-name NAME' with one of these names")
     keys = parse_authkeys(texts.get(AUTHKEYS, b""), Path(f"{source}: {AUTHKEYS}"))
     if keys.keys is None:
         raise _unusable(keys.problems, source)

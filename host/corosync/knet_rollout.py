@@ -74,7 +74,7 @@ def plan() -> Conversion:
         nodes = knet_conversion.with_knet_ids(root, found)
         names = [node.name for node in nodes]
         if not any(map(is_local_node, names)):
-            raise BadConf(f"this machine's host name is not among the cluster's nodes ({', '.join(names)})")
+            raise BadConf(f"this machine's node name is not among the cluster's nodes ({', '.join(names)})")
     renumbered = [new for old, new in zip(found, nodes, strict=True) if old != new]
     texts = _run(names, f'head -c {BYTES_MAX + 1} "$1"', "cannot read corosync.conf on all nodes")
     nodes = [node if node.addresses else _with_addresses(node, texts[node.name]) for node in nodes]

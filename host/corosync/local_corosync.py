@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -16,6 +15,7 @@ from ipc import exit_codes
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from manage.common.tool_error import Failure
 
 INSTALL = this_family().install("corosync")
@@ -27,7 +27,7 @@ def is_engine() -> bool:
     """Return whether this node uses Corosync. If ha.cf has errors, use the stack on which the node last ran."""
     directories = NodeDirectories.from_environment()
     path = directories.config / "ha.cf"
-    if (config := read_ha_cf(path, os.uname().nodename).config) is not None:
+    if (config := read_ha_cf(path, local_node_name()).config) is not None:
         return config.engine == "corosync"
     with suppress(OSError, ValueError):
         return path.exists() and recorded_engine(directories.state) == "corosync"

@@ -5,7 +5,6 @@ Neither endangers data, so both are only warnings.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from host.corosync import local_corosync
 from host.install.sbd_unit import START_S_DEFAULT, start_timeout_s
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions import sbd_delays
 from manage.actions.sbd import longest_wait
 from manage.common.suggested_fix import advise
@@ -39,7 +39,7 @@ def read_layout(document: Document) -> Layout:
         with local_corosync.conf_errors_as_failure():
             timeouts = read_timeouts(local_corosync.read_root())
         return Layout(timeouts.deadtime_ms, is_pair and not timeouts.device_ms, timeouts.device_ms)
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
     if config is None:
         raise Failure(exit_codes.ERROR, "cannot read the deadtime from ha.cf: run 'heartbeat check'")
     return Layout(config.deadtime, is_pair)  # A pair with an arbiter also races while the arbiter is down.

@@ -20,6 +20,14 @@ _PACEMAKER = f"""\
 AssertPathExists=|!{MARK}
 AssertPathExists=|{UNITS / NAMES[0]}
 """
+_SBD = """\
+# sbd must watch the slot of the node name, which can differ from the host name. An -n in SBD_OPTS takes precedence.
+[Service]
+EnvironmentFile=-{file}
+ExecStartPre=-/bin/rm -f {file}
+ExecStartPre=-/bin/sh -ec 'name=$$({programs}/pacekeeper node-name); \\
+    [ "$$name" = "$$(uname -n)" ] || echo "SBD_OPTS=-n $$name $$SBD_OPTS" >{file}'
+"""
 _ROTATION = """\
 /var/log/ha-log /var/log/ha-debug /var/log/pacekeeper/*log {{
     weekly
@@ -135,6 +143,9 @@ def units(directory: Path, programs: Path) -> dict[Path, str]:
     """
     return {
         directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
+        directory / "sbd.service.d/pacekeeper.conf": _SBD.format(
+            programs=programs, file="/run/pacekeeper-sbd-name.env"
+        ),
         directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),
         directory / REMOTE: _remoted_unit(programs),
         directory / REOPEN_LOGS: _REOPEN_LOGS.format(programs=programs),

@@ -17,6 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from heartbeat import systemd_unit
+from heartbeat.preflight_checks import running_status
 from heartbeat.systemd_unit import SYSTEMD
 from host.install import (
     cib_schemas,
@@ -33,6 +34,7 @@ from host.install.system_files import CONSOLE, settings, units, write
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import host_name, store_node_name
 
 GROUP, USER = "haclient", "hacluster"
 """The group that may administer the cluster, and the user that runs alerts. Pacemaker uses the same accounts."""
@@ -62,6 +64,7 @@ def install() -> list[str]:
         command_links.link_free_names()
         heartbeat_unit.install_if_free()
         told += _refresh_names_and_units()
+        _store_name_of_running_node()
         _update_wrappers()
         if home is not None:
             remove_unused(home)
@@ -240,6 +243,13 @@ def _refresh_names_and_units() -> list[str]:
         except InstallError as error:
             return [f"some links to Pacekeeper's command-line tools could not be created: {error}"]
     return []
+
+
+def _store_name_of_running_node() -> None:
+    """Store the name of a node that an earlier release started, because its next start may have another host name."""
+    directories = NodeDirectories.from_environment()
+    if (status := running_status(directories)) is not None and status.node == host_name():
+        store_node_name(directories, status.node)
 
 
 def _files() -> dict[Path, str]:

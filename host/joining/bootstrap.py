@@ -13,6 +13,7 @@ from host.joining.config_file_transfer import AUTHKEYS, HA_CF, JoinFiles
 from host.joining.messages import File, Interface
 from host.joining.new_node_client import roll_back_join
 from ipc import exit_codes
+from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import edit
 from manage.cib_backend import Backend, BackendError
 from manage.common.tool_error import Failure
@@ -59,7 +60,7 @@ def first_files(
         return node_files(initial_config.ha_cf_on_corosync(), key) + corosync_join.first_files(
             name, links, deadtime_s, transport
         )
-    ha_cf = initial_config.ha_cf(os.uname().nodename, links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
+    ha_cf = initial_config.ha_cf(local_node_name(), links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
     return node_files(ha_cf, key)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -12,6 +11,7 @@ from crmd.remote_access.remote_node_certificates import DIRECTORY, MEMBER
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
+from ipc.system.node_name import local_node_name
 from manage.actions.remote_node_certificates import provide_authority
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
 from manage.common.atomic_files import write_atomically
@@ -77,7 +77,7 @@ def fetch(config: Path, members: Sequence[str]) -> bool:
 
 def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
     """Report the members whose CA is missing or differs from this node's. Raises Failure."""
-    directory, here = config / DIRECTORY, os.uname().nodename
+    directory, here = config / DIRECTORY, local_node_name()
     if not (directory / MEMBER).exists():
         yield Finding(f"{here} has no certificate for remote nodes", _copy_advice(directory, here))
         return
@@ -105,7 +105,7 @@ def _copy_advice(directory: Path, node: str) -> str:
 
 
 def _others(members: Sequence[str]) -> list[str]:
-    return [member for member in members if member != os.uname().nodename]
+    return [member for member in members if member != local_node_name()]
 
 
 def _show(directory: Path, name: str) -> list[str]:

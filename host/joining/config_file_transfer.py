@@ -24,6 +24,7 @@ from host.joining.messages import FILES_BYTES_MAX, File
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.system import node_name
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
 
@@ -40,6 +41,7 @@ _SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("config", DIREC
 _OWN: tuple[tuple[Place, str], ...] = (
     ("config", HA_CF), ("config", AUTHKEYS), ("config", "haresources"),
     ("state", "cib"), ("state", "pengine"), ("state", FROM_PACEMAKER), ("state", FROM_HEARTBEAT), ("state", ENGINE),
+    ("state", node_name.FILE_NAME), ("state", node_name.ORIGIN_FILE_NAME),
     ("state", USED_TOKEN), *_SHARED,
 )  # fmt: skip
 """All files and directories that are specific to one cluster."""
@@ -107,11 +109,12 @@ class JoinFiles:
         return self.is_open and bool(self._read().of_corosync)
 
     def put(self, files: Sequence[File], voters: tuple[str, ...] = ()) -> None:
-        """Back up the files of any previous cluster, and install the given files.
+        """Back up the files of any previous cluster, install the given files, and store the node's name.
 
         `voters` lists the nodes that will count towards quorum when this node starts. It defaults to all nodes named in
         the files. Raises Failure.
         """
+        name = node_name.local_node_name(self._directories)
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
         try:
@@ -119,6 +122,8 @@ class JoinFiles:
                 tuple({_safe_relative_path(file.name).partition("/")[0] for file in files if file.place == "corosync"})
             )
             _change_voters(self._directories.state, voters)
+            if any(file.name == HA_CF for file in files):
+                node_name.store_node_name(self._directories, name)
             for file in files:
                 path = self._directory(file.place) / _safe_relative_path(file.name)
                 make_directory(path.parent, 0o700 if file.place == "state" else 0o755)

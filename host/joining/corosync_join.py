@@ -21,6 +21,7 @@ from host.joining.host_facts import addresses_of
 from host.joining.messages import File, Finding, Interface, LinkOffer
 from ipc import exit_codes
 from ipc.system.linux_distribution import this_family
+from ipc.system.node_name import local_node_name
 from manage.common.tool_error import Failure
 
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
@@ -30,7 +31,7 @@ def first_files(cluster: str, links: Sequence[Interface], token_s: int, transpor
     """Return the files for a new Corosync cluster: corosync.conf, the key, and the file that records the
     cluster stack.
     """
-    conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
+    conf = node_list.new_conf(cluster, local_node_name(), [link.address for link in links])
     return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), token_s)
 
 
@@ -90,9 +91,9 @@ def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:
 def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
     """Return this node's Corosync links in order. Raises Failure if one is down, since a new node needs all of them."""
     with local_corosync.conf_errors_as_failure():
-        own = next((node for node in node_list.listed(root) if node.name == os.uname().nodename), None)
+        own = next((node for node in node_list.listed(root) if node.name == local_node_name()), None)
         if own is None:
-            raise Failure(exit_codes.CONFIG, f"{local_corosync.conf_path()} does not list {os.uname().nodename}")
+            raise Failure(exit_codes.CONFIG, f"{local_corosync.conf_path()} does not list {local_node_name()}")
         ports = {link: node_list.port_of(root, link) for link in own.addresses}
     found = []
     for link, word in own.addresses.items():

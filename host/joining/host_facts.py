@@ -19,6 +19,7 @@ from host.corosync.local_corosync import real_program
 from host.install.pacemaker_detection import is_pacekeeper_tool
 from host.joining.messages import Finding, Interface, Machine
 from ipc.lazy_import import on_demand
+from ipc.system.node_name import host_name, local_node_name
 from ipc.version import VERSION
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ def this_machine() -> Machine:
         others = tuple(sorted({*kernel.own_addresses()} - {each.address for each in usable}))
     now_ms = time.time_ns() // 1_000_000
     of_corosync = tuple(filter(real_program, ("corosync", "corosync-qdevice")))
-    here = (os.uname().nodename, VERSION, now_ms, usable)
+    here = (local_node_name(), VERSION, now_ms, usable)
     return Machine(
         *here,
         knows_ipv6=True,
@@ -100,7 +101,9 @@ def addresses_of(name: str) -> tuple[str, ...]:
 def is_this_machine(host: str) -> bool:
     """Return whether a host name or address refers to this machine."""
     own = {each.address for each in interfaces()}
-    return host == os.uname().nodename or any(each in own or is_loopback(each) for each in addresses_of(host))
+    return host in (host_name(), local_node_name()) or any(
+        each in own or is_loopback(each) for each in addresses_of(host)
+    )
 
 
 def other_software(

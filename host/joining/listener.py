@@ -27,6 +27,7 @@ from host.joining.token import SECRET_BYTES, JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.system.node_name import local_node_name
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure, format_os_error
 
@@ -101,7 +102,7 @@ class JoinListener:
         except OSError as error:
             # Without an answer, the new machine would suspect its firewall.
             _log(f"{name} ({visitor.address}): {format_os_error(error)}")
-            visitor.answer(Refused(f"the join failed on {os.uname().nodename}: {format_os_error(error)}"))
+            visitor.answer(Refused(f"the join failed on {local_node_name()}: {format_os_error(error)}"))
         except (Failure, ClientError) as error:
             _log(f"{name} ({visitor.address}): {error.text}")
             visitor.answer(Refused(" ".join((error.text, *error.details))))
@@ -142,7 +143,7 @@ def serve_invitation(
     The callback `tell` receives the listening port and the join token. Raises Failure.
     """
     syslog.openlog("pacekeeper-join", syslog.LOG_PID, syslog.LOG_DAEMON)
-    context, fingerprint = server_side(os.uname().nodename)
+    context, fingerprint = server_side(local_node_name())
     secret = os.urandom(SECRET_BYTES)
     with _listen() as listener:
         port = listener.getsockname()[1]

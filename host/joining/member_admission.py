@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterator, Sequence
 
@@ -27,6 +26,7 @@ from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Wel
 from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from ipc.transport.blocking_client import BlockingConnection
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import add_node, change_attribute, node_element, set_attribute
@@ -61,8 +61,8 @@ class MemberAdmission:
         copy, members = read_copy(self._backend), self._backend.client().state().members
         if new.name in members:
             text = (
-                f"the cluster already has an online node named {new.name}. Rename this machine with "
-                "'hostnamectl set-hostname NAME'"
+                f"the cluster already has an online node named {new.name}. Use --node-name, or rename this "
+                "machine with 'hostnamectl set-hostname NAME'"
             )
             raise Failure(exit_codes.EXISTS, text)
         links = tuple(self.links())
@@ -130,7 +130,7 @@ class MemberAdmission:
         if other:
             text = f"the name {new.name} differs from the existing node {other} only in capitalisation"
             yield Finding(text, "run 'hostnamectl set-hostname NAME' with a different name")
-        yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), new.addresses)
+        yield from about_resolving(local_node_name(), new.name, addresses_of(new.name), new.addresses)
         if self._is_on_corosync:
             has_device = "corosync-qdevice" in (new.of_corosync or ())
             root = corosync_here.read_root()
@@ -162,7 +162,7 @@ class MemberAdmission:
         return self._config().engine == "corosync"
 
     def _config(self) -> HaConfig:
-        result = read_ha_cf(self._directories.config / HA_CF, os.uname().nodename)
+        result = read_ha_cf(self._directories.config / HA_CF, local_node_name())
         if result.config is None:
             raise Failure(
                 exit_codes.CONFIG, f"{self._directories.config / HA_CF} has errors. Run 'heartbeat check' for details"

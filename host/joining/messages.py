@@ -40,7 +40,7 @@ class Machine(Struct, frozen=True):
     """A machine's name, version, clock, interfaces and capabilities."""
 
     name: str
-    """The host name, as `uname -n` prints it."""
+    """The node name, which is the host name by default."""
     version: str
     clock_ms: int
     """The time at which the message was sent, in milliseconds since the epoch."""

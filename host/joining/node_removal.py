@@ -13,6 +13,7 @@ from host.install.system_setup import release
 from host.joining import firewalld, node_service_control, remoted_control
 from host.joining.config_file_transfer import AUTHKEYS, HA_CF
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import forget_node_name
 
 REMOVED = ".removed"
 """The suffix for retired configuration files. Renaming ha.cf prevents a start but keeps the file for reference."""
@@ -40,6 +41,7 @@ def _retire(path: Path) -> None:
 def deconfigure(directories: NodeDirectories) -> None:
     """Deconfigure a stopped node so that it cannot rejoin automatically. Raises Failure and OSError."""
     _retire(directories.config / HA_CF)
+    forget_node_name(directories)
     if (directories.config / DIRECTORY).exists():  # These certificates could still control remote nodes.
         shutil.rmtree(directories.config / DIRECTORY)
     node_service_control.enable(wanted=False)

@@ -64,7 +64,9 @@ def _address(word: str) -> str:
 def local_links(nodes: Nodes, here: str, interfaces: Sequence[Interface]) -> list[Interface]:
     """Return the interfaces that have this machine's listed addresses. Raises UsageError."""
     if here not in nodes:
-        raise UsageError(f"--node: this machine's host name is {here}: expected one of {', '.join(nodes)}")
+        raise UsageError(
+            f"--node: this machine's host name is {here}: expected one of {', '.join(nodes)}, or --node-name"
+        )
     own = {interface.address: interface for interface in interfaces}
     if missing := [address for address in nodes[here] if address not in own]:
         raise UsageError(f"--node: {here} does not have the address {missing[0]}: expected one of {', '.join(own)}")

@@ -6,7 +6,6 @@ Only root can use the cluster connections, and only if ha.cf allows commands. ss
 from __future__ import annotations
 
 import io
-import os
 import shlex
 import subprocess
 from collections.abc import Iterable, Sequence
@@ -23,6 +22,7 @@ from crmd.client_errors import NotConnected
 from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.ssh_policy import ssh_refusal
 from manage.common.tool_error import Failure
@@ -66,7 +66,8 @@ def require_success(text: str, results: Iterable[NodeResult]) -> None:
 
 def is_local_node(node: str) -> bool:
     """Return whether a node name refers to this machine."""
-    return node in (os.uname().nodename, os.uname().nodename.partition(".")[0], "localhost")
+    own = local_node_name()
+    return node in (own, own.partition(".")[0], "localhost")
 
 
 def over_ssh(node: str, command: Sequence[str], user: str = "", options: Sequence[str] = ()) -> list[str]:

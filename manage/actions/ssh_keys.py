@@ -18,7 +18,7 @@ HOST_KEYS = "/etc/ssh/ssh_host_*_key.pub"
 _PUBLISH = """
 public() { [ -e "id_$1" ] && ssh-keygen -y -P '' -f "id_$1" </dev/null; }
 create() { [ ! -e "id_$1" ] && [ ! -e "id_$1.pub" ] && ssh-keygen -q -t "$1" -N '' -f "id_$1" && public "$1"; }
-uname -n
+pacekeeper node-name 2>/dev/null || uname -n
 public ed25519 || public ecdsa || public rsa || create ed25519 || create ecdsa || create rsa
 for file; do [ ! -e "$file" ] || cat "$file"; done
 """

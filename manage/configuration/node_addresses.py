@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -12,6 +11,7 @@ import msgspec
 
 from crmd.client import Client, ClientError, names_server
 from ipc import entry_points
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
 from ocf.lib.configured_addresses import canonical, link_addresses
 from ocf.lib.machine_addresses import permanent_addresses
@@ -29,7 +29,7 @@ def known_locally() -> dict[str, str]:
         return {}  # this machine is only a client
     found = dict.fromkeys(link_addresses(), "a node's address on a cluster link")
     with suppress(OSError):  # a sandbox may deny netlink
-        found |= _describe(os.uname().nodename, permanent_addresses())
+        found |= _describe(local_node_name(), permanent_addresses())
     return found
 
 

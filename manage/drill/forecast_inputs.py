@@ -5,7 +5,6 @@ They describe the past, so they guarantee nothing about a future failover.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -27,6 +26,7 @@ from heartbeat.corosync import config_files, library_bindings
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.messages import Status
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
+from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.actions.sbd import longest_wait
 from manage.cib_backend import Backend
@@ -118,7 +118,7 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     """Return `evidence` with the settings from the local ha.cf added, and those from corosync.conf if
     Corosync is used.
     """
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
     if config is None:
         return evidence
     evidence, status = replace(evidence, stop_grace_ms=config.stop_grace), evidence.messaging

@@ -26,6 +26,7 @@ from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
+from ipc.system.node_name import local_node_name
 from manage.common.compression import open_unpacked
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
 from manage.common.tool_error import Failure
@@ -110,7 +111,7 @@ def open_source(name: str) -> HistorySource:
 
 def live_source(directories: NodeDirectories) -> HistorySource:
     """Return the history source for the local node's log and scheduler inputs."""
-    node = os.uname().nodename
+    node = local_node_name()
     cib = directories.cib / "cib.xml"
     return HistorySource(
         LIVE, (NodeLogs(node, log_of(directories), directories.state / INPUTS, process_zone(), cib),)
@@ -119,7 +120,7 @@ def live_source(directories: NodeDirectories) -> HistorySource:
 
 def log_of(directories: NodeDirectories) -> Path:
     """Return the path of the local log: the logfile in ha.cf, or else the default for a member or remote node."""
-    config = read_ha_cf(directories.config / "ha.cf", os.uname().nodename).config
+    config = read_ha_cf(directories.config / "ha.cf", local_node_name()).config
     if config is None and (of_machine := directories.log / "remoted.log").exists():
         return of_machine
     own = directories.log / "ha-log"

@@ -5,13 +5,13 @@ virtual IP. Host names are resolved in /etc/hosts only: a stop must not wait for
 """
 
 import glob
-import os
 import re
 from collections.abc import Iterator
 from ipaddress import ip_address
 from typing import NamedTuple
 
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
+from ipc.system.node_name import host_name, local_node_name
 from ocf.lib.system_config_files import read_all, rows
 
 _IFUPDOWN = ("/etc/network/interfaces", "/etc/network/interfaces.d/*")
@@ -118,8 +118,8 @@ def link_interfaces() -> set[str]:
 
 
 def host_name_addresses() -> set[str]:
-    """Return the addresses that /etc/hosts lists for this machine's host name."""
-    return _resolve([os.uname().nodename])
+    """Return the addresses that /etc/hosts lists for this machine's host name and node name."""
+    return _resolve([host_name(), local_node_name()])
 
 
 def _ha_cf() -> list[tuple[str, list[str]]]:

@@ -71,6 +71,7 @@ def _files(contents: Contents, changeable: list[Path]) -> Iterator[str]:
     whole = {HOME: "", ANSIBLE_ROLE: "", Path("/usr/share", NAME): "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
     yield from (f"{kind}{path}" for path, kind in whole.items())
     yield f"%dir {_UNITS}/pacemaker.service.d"
+    yield f"%dir {_UNITS}/sbd.service.d"
     for found in sorted(contents.root.rglob("*")):
         path = "/" / found.relative_to(contents.root)
         if not found.is_dir() and not any(map(path.is_relative_to, whole)):

@@ -128,3 +128,15 @@ def test_role_builds_and_maintains_exactly_one_cluster(engine: str) -> None:
         reject_incomplete_runs(site, create)
         replace_first_node(site)
         remove_node_and_reject_its_own_cluster(site, create)
+
+
+@pytest.mark.long(seconds=120, watches=WATCHED)
+def test_role_names_the_nodes() -> None:
+    with machines(4, packages=("ansible-core", "openssh-server")) as site:
+        prepare(site, "heartbeat")
+        site.everywhere("hostname cloud")
+        site.do("""echo 'pacekeeper_node_name: "{{ inventory_hostname }}"' >>group_vars/all.yml""", CONTROL)
+        create = block("ansible.md", "for the first run only").text.strip()
+        play(site, create, changed=5)
+        site.wait_online(*NODES)
+        play(site, f"{create} --limit node1 -e pacekeeper_node_name=other", changed=0, error="already the node node1")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Sequence
 
+from ipc.system.node_name import local_node_name
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.importers.keepalived.parser import parse
 from manage.importers.keepalived.preprocessor import Reader
@@ -76,7 +76,7 @@ def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Previ
         left = [each for each in left if all(each is not other for other in found.values())]
     free = [node for node in nodes if node not in owners]
     if len(sources) == 1:
-        free.sort(key=lambda node: short_name(node) != short_name(os.uname().nodename))
+        free.sort(key=lambda node: short_name(node) != short_name(local_node_name()))
     owners |= dict(zip(free, left, strict=False))
     if len(sources) > 1:
         whose = ", ".join(f"{source.name} belongs to {node}" for node, source in owners.items())

@@ -145,7 +145,11 @@ def _by_node(texts: Mapping[str, str]) -> str:
     usual = next(iter(texts.values()))
     names = {node: shlex.quote(short_name(node)) for node, text in texts.items() if text != usual}
     own = "".join(f"{name} | {name}.*)\n{texts[node]};;\n" for node, name in names.items())
-    return f"case $(uname -n) in\n{own}*)\n{usual};;\nesac\n" if own else usual
+    return (
+        f"case $(cat /run/pacekeeper/node-name 2>/dev/null || uname -n) in\n{own}*)\n{usual};;\nesac\n"
+        if own
+        else usual
+    )
 
 
 def _calls(service: Service, node: str, placement: Placement) -> str:

@@ -128,6 +128,8 @@ def test_restore_recreates_exactly_the_files_that_the_cluster_needs(old: Path, t
 
     back = files_of(new)
     assert b"ticket_state" not in back.pop("var/lib/pacekeeper/cib/cib.xml")
+    assert back.pop("var/lib/pacekeeper/node-name") == f"{HERE}\n".encode()
+    del back["var/lib/pacekeeper/node-name.origin"]
     assert back == ON_THE_MACHINE
     assert all((new / name).stat().st_mode == (old / name).stat().st_mode for name in back)
     assert (new / "root/.ssh").stat().st_mode & 0o777 == 0o700
@@ -412,6 +414,8 @@ def test_corosync_files_are_restored_with_current_addresses(old: Path, tmp_path:
     assert recorded_engine(directories(new).state) == "corosync"
     back = {name: data for name, data in files_of(new).items() if not name.endswith(("cib.xml", "engine"))}
     assert back.pop("etc/corosync/corosync.conf") == content(node.files, "etc/corosync/corosync.conf")
+    assert back.pop("var/lib/pacekeeper/node-name") == f"{HERE}\n".encode()
+    del back["var/lib/pacekeeper/node-name.origin"]
     assert back == ON_THE_MACHINE | of_ring
 
 

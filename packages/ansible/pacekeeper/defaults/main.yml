@@ -3,6 +3,7 @@ pacekeeper_group: pacekeeper
 pacekeeper_engine: heartbeat
 pacekeeper_create: false
 pacekeeper_init_options: []
+pacekeeper_node_name: ""
 pacekeeper_standby: false
 pacekeeper_replace: []
 pacekeeper_remove: []

@@ -29,5 +29,5 @@
   vars:
     _pacekeeper_init: [cluster, init, --if-needed, "--name={{ pacekeeper_cluster_name }}", "--engine={{ pacekeeper_engine }}"]
   pacekeeper_crm:
-    command: "{{ _pacekeeper_init + pacekeeper_init_options }}"
-    check_command: "{{ ['--dry-run'] + _pacekeeper_init + pacekeeper_init_options }}"
+    command: "{{ _pacekeeper_init + _pacekeeper_machine.options + pacekeeper_init_options }}"
+    check_command: "{{ ['--dry-run'] + _pacekeeper_init + _pacekeeper_machine.options + pacekeeper_init_options }}"

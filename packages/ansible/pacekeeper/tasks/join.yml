@@ -23,7 +23,7 @@
   delegate_to: "{{ _pacekeeper_new.host }}"
   pacekeeper_crm:
     command: >-
-      {{ ['cluster', 'join', '--if-needed', '--token-file=-']
+      {{ ['cluster', 'join', '--if-needed', '--token-file=-'] + _pacekeeper_new.options
       + (['--standby'] if pacekeeper_standby | bool else [])
       + (['-y'] if _pacekeeper_new.node in pacekeeper_replace else []) }}
     stdin: "{{ _pacekeeper_invitation.output.command | default('') }}"

@@ -16,9 +16,20 @@
     check_command: [cluster, info]
   register: _pacekeeper_info
 
+- name: Check the node name
+  ansible.builtin.assert:
+    quiet: true
+    that: _pacekeeper_info.output.state in ['new', 'removed'] or pacekeeper_node_name == _pacekeeper_info.output.node
+    fail_msg: This machine is already the node {{ _pacekeeper_info.output.node }}. Correct pacekeeper_node_name.
+  when: pacekeeper_node_name != ''
+
 - name: Record the machine's state
   ansible.builtin.set_fact:
-    _pacekeeper_machine: "{{ _pacekeeper_info.output | combine({'host': inventory_hostname}) }}"
+    _pacekeeper_machine: >-
+      {{ _pacekeeper_info.output | combine({
+      'host': inventory_hostname,
+      'node': pacekeeper_node_name or _pacekeeper_info.output.node,
+      'options': ['--node-name=' ~ pacekeeper_node_name] if pacekeeper_node_name else []}) }}
 
 # The batch excludes hosts that are unreachable, have failed, or are left out by --limit or serial.
 - name: Collect the states of the machines that responded
