@@ -20,10 +20,9 @@ from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.reload_diff import describe_reload
-from heartbeat.environment_file import read_assignments
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
-from heartbeat.preflight_checks import check_all
+from heartbeat.preflight_checks import check_all, check_node_options
 from heartbeat.realtime_scheduling import starved_ms
 from ipc import entry_points, node_options
 from ipc.access.permission_denied_reply import NotPermitted
@@ -31,7 +30,6 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_failure, start_problem
 from ipc.module_command import module_command
-from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
@@ -422,17 +420,10 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, for_sta
 
 
 def _check_node_options(directories: NodeDirectories) -> bool:
-    """Print the problems of the node options, and return whether the node may start.
-
-    The unit's files are checked too, because `heartbeat restart` does not run in the unit's environment.
-    """
-    is_system_node = directories == NodeDirectories.from_environment({})
-    files = [Path(directory, "heartbeat") for directory in SETTINGS_DIRECTORIES] if is_system_node else []
-    assignments = [each for file in files for each in read_assignments(file) if each.name in node_options.NAMES]
-    for each in assignments:
-        if each.unread:
-            _print_error(f"{each.place}: warning: {each.name} has no effect in the unit, because {each.unread}")
-    errors = [each.error for each in assignments if each.error] or node_options.option_errors(os.environ)
+    """Print the problems of the node options, and return whether the node may start."""
+    warnings, errors = check_node_options(directories)
+    for warning in warnings:
+        _print_error(warning)
     for error in errors:
         _print_error(f"heartbeat: {error}")
     return not errors

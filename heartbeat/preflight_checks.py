@@ -17,15 +17,17 @@ from heartbeat.config.cluster_stack import last_engine
 from heartbeat.config.cluster_wide_settings import cluster_wide_values, differences
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, Mcast, describe
+from heartbeat.environment_file import read_assignments
 from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, LinkPlan, group_links, require_device, require_ipv6
 from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
 from heartbeat.node_name_checks import name_problems, sbd_slot_problems
-from ipc import entry_points
+from ipc import entry_points, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from ipc.text.config_file_errors import Problem, Severity, has_errors, render
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
@@ -223,16 +225,51 @@ def check_all(directories: NodeDirectories, node: str, *, for_start: bool = Fals
     checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else (), unavailable=unavailable)
     right, lines = _check_in_subprocess(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
-    if checked.config is not None and checked.config.engine == "corosync":
-        from heartbeat.corosync import service_control  # noqa: PLC0415 - slow to import; no daemon runs this check
-
-        if obstacle := service_control.preflight_error(node, may_wait=for_start):
-            right = False
-            others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
-    if conflicts := [*name_problems(directories, node, _node_names(checked)), *sbd_slot_problems(directories, node)]:
+    if conflicts := list(_machine_problems(directories, node, checked, may_wait=for_start)):
         right, others = False, [*others, *conflicts]
     lines = (*checked.lines, *lines, *map(render, others))
     return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
+
+
+def next_boot_errors(directories: NodeDirectories, node: str) -> list[str]:
+    """Return the errors that would prevent a running node from starting after a reboot. No peer is contacted."""
+    checked = check_files(directories, node, unavailable=None)
+    right, lines = _check_in_subprocess(directories, checked.named)
+    return [
+        *(line for line, severity in zip(checked.lines, checked.severities, strict=True) if severity == "error"),
+        *(() if right else lines),
+        *map(render, _machine_problems(directories, node, checked, may_wait=True, after_reboot=True)),
+        *check_node_options(directories)[1],
+    ]
+
+
+def _machine_problems(
+    directories: NodeDirectories, node: str, checked: CheckedFiles, *, may_wait: bool, after_reboot: bool = False
+) -> Iterator[Problem]:
+    """Yield the errors that concern Corosync and the node's name."""
+    if checked.config is not None and checked.config.engine == "corosync":
+        from heartbeat.corosync import service_control  # noqa: PLC0415 - slow to import; no daemon runs this check
+
+        if obstacle := service_control.preflight_error(node, may_wait=may_wait, after_reboot=after_reboot):
+            yield Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}")
+    yield from name_problems(directories, node, _node_names(checked))
+    yield from sbd_slot_problems(directories, node)
+
+
+def check_node_options(directories: NodeDirectories) -> tuple[list[str], list[str]]:
+    """Return the warnings and the errors about the node options.
+
+    The unit's files are checked too, because `heartbeat restart` does not run in the unit's environment.
+    """
+    is_system_node = directories == NodeDirectories.from_environment({})
+    files = [Path(directory, "heartbeat") for directory in SETTINGS_DIRECTORIES] if is_system_node else []
+    assignments = [each for file in files for each in read_assignments(file) if each.name in node_options.NAMES]
+    warnings = [
+        f"{each.place}: warning: {each.name} has no effect in the unit, because {each.unread}"
+        for each in assignments
+        if each.unread
+    ]
+    return warnings, [each.error for each in assignments if each.error] or node_options.option_errors(os.environ)
 
 
 def _node_names(checked: CheckedFiles) -> Sequence[str]:

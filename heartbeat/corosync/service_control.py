@@ -44,16 +44,17 @@ def is_running() -> bool:
     return True
 
 
-def preflight_error(node: str, *, may_wait: bool = False) -> str:
+def preflight_error(node: str, *, may_wait: bool = False, after_reboot: bool = False) -> str:
     """Return the reason why this node cannot use Corosync, or an empty string. This does not start Corosync.
 
-    With `may_wait`, a missing address or host name is not an error.
+    With `may_wait`, a missing address or host name is not an error. With `after_reboot`, corosync.conf is checked even
+    if Corosync is running.
     """
     try:
         load_all()
         if os.geteuid() != 0:
             return ""  # only root can query Corosync
-        if is_running():
+        if not after_reboot and is_running():
             query_ring(node)
             return ""
         _program()

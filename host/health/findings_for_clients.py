@@ -16,7 +16,7 @@ from manage.status.health_finding import WELL, Finding
 
 _QUOTING_FILES = frozenset({
     "machines.file-problem", "machines.reload-pending", "machines.restart-pending", "machines.no-answer",
-    "machines.corosync-unreadable",
+    "machines.corosync-unreadable", "surroundings.cannot-start",
 })  # fmt: skip
 """The codes of findings whose cause may quote a file that only root can read."""
 

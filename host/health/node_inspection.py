@@ -26,6 +26,7 @@ from crmd.client import ClientError
 from host.health.cluster_directories import ALSO_REPORTED_BY_DAEMON, about_cluster_disks
 from host.health.filesystem_checks import about_disks
 from host.health.network_managers import about_network_managers
+from host.health.next_start import CANNOT_START, about_next_start
 from host.health.remote_node_port_check import about_port
 from host.health.sbd_delay_checks import about_local_delays
 from host.install.system_files import REMOTE
@@ -111,6 +112,8 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
 def _is_reported(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
     if finding.code in ALSO_REPORTED_BY_DAEMON:
         return any((each.code, each.node) == ("machines.disk", node) for each in told)
+    if finding.code == CANNOT_START:
+        return any((each.node, each.cause) == (node, finding.cause) for each in told)
     return "report" in finding.facts and any(finding.facts == each.facts for each in told)
 
 
@@ -226,7 +229,10 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
     here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
     yield from map(Observation, about_disks(here))
     directories = NodeDirectories.from_environment()
-    yield from map(Observation, about_cluster_disks(directories.cib, log_of(directories).parent, directories.run))
+    bad_disks = list(about_cluster_disks(directories.cib, log_of(directories).parent, directories.run))
+    yield from map(Observation, bad_disks)
+    if not (node.is_remote_kind or bad_disks):  # reading a stalled disk would hang
+        yield from map(Observation, about_next_start(directories, node.name))
     yield from map(Observation, about_local_delays(document, node.name))
 
 
