@@ -61,7 +61,7 @@ def after_result(claim: Claim | None, node: str, result: Finished) -> Claim | No
 
 def after_report(claim: Claim | None, node: str, state: ResourceState, *, is_active: bool) -> Claim | None:
     """Return a resource's claim according to its executor. `is_active` is the entry in the executor's registry."""
-    if not is_active and not state.recurring:
+    if not is_active and not state.recurring and not any(map(_is_skipped_probe, state.history)):
         return None
     agent = state.agent
     registered = claim or with_unknown_parameters(
@@ -73,6 +73,10 @@ def after_report(claim: Claim | None, node: str, state: ResourceState, *, is_act
     if state.unknown and is_active:
         return replace(claim or registered, promoted=registered.promoted or bool(claim and claim.promoted))
     return claim
+
+
+def _is_skipped_probe(result: Finished) -> bool:
+    return result.status is OperationStatus.NO_SECRETS and is_probe(result.operation)
 
 
 def _proves_absence(result: Finished) -> bool:
@@ -103,6 +107,8 @@ def _is_promoted(result: Finished, *, was_promoted: bool) -> bool:
     action = result.operation.action
     if action == "promote" or result.answered(*PROMOTED_EXITS):
         return True
+    if _is_skipped_probe(result):
+        return was_promoted or "CRM_meta_promoted_max" in result.operation.meta
     if action == "demote":
         return not _counts_as_success(result)
     return was_promoted and not (action == "monitor" and result.answered(OcfExit.OK, OcfExit.DEGRADED))

@@ -6,13 +6,15 @@ from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace
 
+from cib.requests import Request
 from cib.typed_views.claims import LEFT, Claim, ClaimKey
 from cib.values.attribute_names import base_name
 from crmd.claims.ledger import Ledger
-from crmd.dc.outbox import DcOutbox
+from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote.action_routing import Routes
 from crmd.dc.reprobing import Reprobing
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.missing_secrets import fail_skipped_probe
 from crmd.recorded.operation_history import may_run, runs
 from ipc.status_notices import CLAIM, Notices, Topic
 from pengine.graph import Action
@@ -29,6 +31,8 @@ class BlockedActions:
         self._reprobing = reprobing
         self._probed: set[ClaimKey] = set()
         """The blocking claims that have been probed once."""
+        self._probed_without_secret: set[ClaimKey] = set()
+        """Unlike `_probed`, this outlasts the transition in which the repeated probe fails and nothing is blocked."""
         self.claims: set[ClaimKey] = set()
         self.notices: Notices = {}
 
@@ -65,11 +69,25 @@ class BlockedActions:
             self._reprobing.request(claim.node, successor)
             return True
         history = self._cib.history(*claim.key)
+        if requests := fail_skipped_probe(self._cib.id_of(claim.node), history):
+            self._resolve_skipped_probe(claim, requests)
+            return True
         if claim.key in self._probed or (may_run(history) and (is_busy or not (is_configured and runs(history)))):
             return False
         self._probed.add(claim.key)
         self._reprobing.request(*claim.key)
         return True
+
+    def _resolve_skipped_probe(self, claim: Claim, fail_probe: list[Request]) -> None:
+        """Repeat a probe that lacked a secret. If the secret is still missing, have the resource stopped there."""
+        if claim.key not in self._probed_without_secret:
+            self._probed_without_secret.add(claim.key)
+            self._reprobing.request(*claim.key)
+            return
+        self._probed_without_secret.remove(claim.key)
+        text = f"stopping {claim.primitive} on {claim.node}, where a missing secret prevents its probe"
+        self._outbox.note("warning", "secrets.unprobed", text, node=claim.node, resource=claim.primitive)
+        self._outbox.write(Upkeep("fail a probe that lacked a secret"), fail_probe)
 
     def _notice(self, node: str, found: list[tuple[str, Claim]]) -> tuple[str, Topic]:
         blocked = tuple(dict.fromkeys(name for name, _ in found))

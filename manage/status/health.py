@@ -29,6 +29,7 @@ from manage.status.node_health_checks import (
 from manage.status.notice_health_checks import about_notices
 from manage.status.resource_health_checks import (
     about_failures,
+    about_missing_secrets,
     about_monitors,
     about_resources,
     about_tolerated_failures,
@@ -81,6 +82,7 @@ def findings(
         *about_tickets(status),
         *about_resources(status, idle),
         *about_failures(status, idle),
+        *about_missing_secrets(status, idle),
         *about_fenced_nodes(status),
         *about_fencing(status, attempts, fencing_option),
         *(_about_report(each) for each in others if not (has_no_device and each.code == "fencing.none")),

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from msgspec.structs import replace
 
 from ipc.status_notices import migration_target_topic
+from lrmd.messages import OperationStatus
 from manage.common.suggested_fix import advise
 from manage.status.config_change_summary import label_for_enabling
 from manage.status.health_finding import REMEMBERED_S, RISK, WRONG, Finding
@@ -112,6 +113,21 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
             facts={"nodes": nodes, "count": count},
         )
         yield replace(finding, text=f"{summary} ({finding.cause})") if finding.cause else finding
+
+
+def about_missing_secrets(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
+    """Report the nodes that cannot take over a resource because they lack its secret."""
+    reported = {name for each in idle for name in each.names}
+    for failure in status.failures:
+        if failure.status_code == OperationStatus.NO_SECRETS and failure.resource not in reported:
+            yield Finding.of(
+                RISK,
+                "failures.secret-missing",
+                f"{failure.resource} cannot run on {failure.node}, because one of its secrets is missing there",
+                remedy=advise("Copy the secret from a node that has it", "cibsecret sync"),
+                resources=(failure.resource,),
+                facts={"nodes": (failure.node,)},
+            )
 
 
 def about_tolerated_failures(status: ClusterStatus) -> Iterator[Finding]:

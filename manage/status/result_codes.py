@@ -28,6 +28,8 @@ STATUS_TEXTS = {
     7: "Not installed",
     8: "Not connected",
     9: "Internal communication failure",
+    10: "No fence device",
+    11: "CIB secrets unavailable",
 }
 
 

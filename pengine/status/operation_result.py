@@ -58,6 +58,15 @@ def is_masked_probe_failure(entry: HistoryEntry) -> bool:
     return entry.rc in (RC_NOT_INSTALLED, RC_INVALID) or entry.status == NOT_INSTALLED
 
 
+def is_probe_without_secret(entry: HistoryEntry) -> bool:
+    """Return whether a probe was skipped because the node lacks a secret.
+
+    A running cluster plans as if the resource were stopped there. Its claim prevents a start elsewhere until the DC has
+    resolved it (`crmd.dc.blocked_actions`).
+    """
+    return (entry.status, entry.rc, entry.task, entry.interval_ms) == (NO_SECRETS, RC_NOT_CONFIGURED, "monitor", 0)
+
+
 class OperationReader:
     """Processes the history entries of one resource on one node in order, and accumulates the resulting state."""
 
@@ -82,7 +91,8 @@ class OperationReader:
         if entry.status is None or not PENDING <= entry.status <= NO_SECRETS or entry.status == CANCELLED:
             return
         self.rc, self.status, self.expected = entry.rc, entry.status, expected_rc(entry)
-        masked = is_masked_probe_failure(entry) and not _in_bundle(self.resource)
+        skipped = is_probe_without_secret(entry) and self.cluster.state.as_run and not self.resource.removed
+        masked = (skipped or is_masked_probe_failure(entry)) and not _in_bundle(self.resource)
         expired = self._is_expired(entry)
         self._remap(entry, masked, expired)
         if expired and self._handle_expired(entry, masked):
