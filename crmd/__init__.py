@@ -27,6 +27,7 @@ Subpackages, lowest layer first:
 - `crmd.recorded`: reads and writes the controller's records in the CIB
 - `crmd.claims`: the ledger of resources that may be active
 - `crmd.remote_access`: remote administration over TLS
+- `crmd.secret_sync`: stores and transfers resource secrets
 - `crmd.member`: the components that run on every member
 - `crmd.dc`: the components that run only on the DC
 - `crmd.classic_import`: imports ha.cf and haresources

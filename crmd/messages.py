@@ -283,7 +283,7 @@ class LookAround(msgspec.Struct, frozen=True, tag=True):
     id: int
     node: str
     topic: str = "surroundings"
-    """Selects a program of `crmd.daemon.health_inspection_runner`."""
+    """Selects a program of `crmd.daemon.health_inspection_runner`. `crmd.secret_sync.messages` reserves one topic."""
     question: bytes = b""
     """The program's standard input."""
 

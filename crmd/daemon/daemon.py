@@ -50,6 +50,7 @@ from crmd.daemon.remote_node_links import RemoteNodeLinks
 from crmd.daemon.scheduler_input_files import InputFiles
 from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.daemon.scheduler_process import SchedulerProcess
+from crmd.daemon.secret_replication import SECRETS_CLIENT, SecretReplication
 from crmd.events import (
     CibPatched,
     CibReplaced,
@@ -80,12 +81,13 @@ from crmd.incidents.storage import DIRECTORY as INCIDENTS
 from crmd.incidents.storage import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
-from crmd.messages import ClientRequest, Failed, ReadIncidents
+from crmd.messages import ClientRequest, Failed, LookAround, ReadIncidents
 from crmd.pacemaker_cib_mirror import open_store
 from crmd.peer_messages import StartStateSettled
 from crmd.remote_access.certificate_fetch import AuthorityFetch
 from crmd.remote_access.proxy_supervisor import RemotePort
 from crmd.request_origin import Requester
+from crmd.secret_sync.messages import TOPIC as SECRETS_TOPIC
 from crmd.serving.api import ClientApi
 from crmd.serving.cib_secret_masking import MaskedCib
 from crmd.serving.cluster_summary import outline
@@ -194,6 +196,13 @@ class ControllerDaemon:
             welcome.node, welcome.settings.deadtime_ms, files, self._worker.query, self._alerts.dispatch, log.note
         )
         self._node_tasks = NodeTasks(directories, files, self._pump.post, log.note)
+        self._secrets = SecretReplication(
+            directories,
+            lambda: (self._core.cluster_state(), self._core.document),
+            self._pump.post,
+            self._send_request,
+            log.note,
+        )
         self._import = FirstImport(
             directories,
             welcome.node,
@@ -263,6 +272,7 @@ class ControllerDaemon:
             self._task(self._drill_undo.run()),
             self._task(self._authority.run()),
             self._task(self._incidents.run()),
+            self._task(self._secrets.run()),
             self._task(self._report_liveness()),
             *([self._task(self._corosync_conf.run())] if self._corosync_conf is not None else ()),
         ]
@@ -329,6 +339,7 @@ class ControllerDaemon:
 
     def _handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         effects = self._core.handle(event, now)
+        self._secrets.observe(event)
         self._alerts.observe(event, effects, self._core.document, is_dc=self._core.is_dc)
         self._incidents.observe(event, effects, self._core.document, now)
         return effects
@@ -339,21 +350,18 @@ class ControllerDaemon:
         match effect:
             case ToHeartbeat(message):
                 self._send_to_heartbeat(message)
-            case ToExecutor(Hello() as hello):
-                # lrmd accepts operations from the client with this process name, which the core does not know.
-                self._executor.send(replace(hello, client=PROCESS))
-            case ToExecutor(message):
-                self._executor.send(message)
+            case ToExecutor() | OpenLink() | OverLink() | CloseLink():
+                self._secrets.hold.put(effect)
             case Persist() | Diverged() | SaveCommitMark():
                 self._persistence.put(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
                 self._validation.put(effect)
             case RunNodeTask(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
                 self._pump.post(NodeTaskDone(effect.sender, effect.number, self._health.answer(wanted)))
+            case RunNodeTask(request=LookAround(topic=topic, question=question)) if topic == SECRETS_TOPIC:
+                self._task(self._answer_about_secrets(effect, question))
             case RunNodeTask():
                 self._node_tasks.begin(effect)
-            case OpenLink() | OverLink() | CloseLink():
-                self._machines.perform(effect)
             case CibPatched(patch, version):
                 self._masked.changed()
                 self._whole_xml = None
@@ -385,10 +393,13 @@ class ControllerDaemon:
                     self._drill.on_reply(reply)
                 elif client == UNDO_CLIENT:
                     self._drill_undo.on_reply(reply)
+                elif client == SECRETS_CLIENT:
+                    self._secrets.on_reply(reply)
                 else:
                     self._api.answer(client, reply)
             case StateChanged(state):
                 self._api.state_changed(state)
+                self._secrets.state_changed()
                 if self._import.is_due(state, self._core.document):
                     self._importing = self._task(
                         self._import.run(lambda: (self._core.cluster_state(), self._core.document))
@@ -405,6 +416,19 @@ class ControllerDaemon:
                 )
             case _:
                 assert_never(effect)
+
+    def _send_request(self, effect: ToExecutor | OpenLink | OverLink | CloseLink) -> None:
+        match effect:
+            case ToExecutor(Hello() as hello):
+                # lrmd accepts operations from the client with this process name, which the core does not know.
+                self._executor.send(replace(hello, client=PROCESS))
+            case ToExecutor(message):
+                self._executor.send(message)
+            case _:
+                self._machines.perform(effect)
+
+    async def _answer_about_secrets(self, task: RunNodeTask, question: bytes) -> None:
+        self._pump.post(NodeTaskDone(task.sender, task.number, await self._secrets.answer(task.sender, question)))
 
     def _on_cib_changed(self) -> None:
         """Pass the changed CIB to the components that depend on its settings."""

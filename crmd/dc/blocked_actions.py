@@ -82,7 +82,7 @@ class BlockedActions:
         """Repeat a probe that lacked a secret. If the secret is still missing, have the resource stopped there."""
         if claim.key not in self._probed_without_secret:
             self._probed_without_secret.add(claim.key)
-            self._reprobing.request(*claim.key)
+            self._reprobing.request(claim.node, claim.resource)
             return
         self._probed_without_secret.remove(claim.key)
         text = f"stopping {claim.primitive} on {claim.node}, where a missing secret prevents its probe"

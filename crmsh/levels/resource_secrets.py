@@ -16,11 +16,9 @@ from crmsh.levels.remote_administration import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
-from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
-from manage.actions.run_on_nodes import known_nodes
-from manage.actions.secrets import Secret
+from manage.actions.secrets import Delivery, Secret, other_nodes
 from manage.configuration.working_copy import WorkingCopy
 
 _TAG = "instance_attributes"
@@ -64,12 +62,11 @@ def _require_primitive(session: ShellSession, resource: str) -> None:
         raise CommandError(error.text, rc=error.rc) from None
 
 
-def _nodes(session: ShellSession) -> list[str]:
-    """Return the nodes that must store the secret.
-
-    With a CIB file, return only this node, because the file may describe another cluster.
-    """
-    return known_nodes(session.backend) if session.backend.live else [local_node_name()]
+def _failures(session: ShellSession, delivery: Delivery) -> list[str]:
+    """Report the offline nodes, and return the errors of the other nodes."""
+    if delivery.offline:
+        session.info(delivery.offline_notice)
+    return delivery.failures
 
 
 def _in_cib(session: ShellSession, of: Secret) -> str | None:
@@ -103,21 +100,18 @@ def _may_change_files(session: ShellSession, instead: str) -> bool:
 
 
 def _distribute(session: ShellSession, of: Secret, value: str) -> None:
-    """Write a secret parameter's value to its file on every node.
+    """Write a secret parameter's value to its file on every online node.
 
     Call this before the CIB refers to the secret. Report an error for each node where the write fails.
     """
     if not _may_change_files(session, f"dry run: the value of '{of.name}' would be written to a file on each node"):
         return
-    for failure in of.write(value, _nodes(session)):
-        session.error(
-            f"{failure}: the resource cannot start on that node until you repeat 'crm resource secret "
-            f"{of.resource} set {shlex.quote(of.name)}'"
-        )
+    for failure in _failures(session, of.write(value, other_nodes(session.backend))):
+        session.error(f"{failure}: that node does not have the new value. Fix the problem, then run 'cibsecret sync'")
 
 
 def _store(session: ShellSession, of: Secret, words: list[str]) -> None:
-    """Write the secret files unless all nodes already have the value. The resource need not exist yet."""
+    """Write the secret files. The resource need not exist yet."""
     if not session.dry_run:
         reject_on_trial_copy(session.backend, "'resource secret'")
     value = words[0] if words else ask_secret(f"{of.name} of {of.resource}")
@@ -128,13 +122,11 @@ def _store(session: ShellSession, of: Secret, words: list[str]) -> None:
             "the value was visible in the process list and is in your shell history: to be prompted "
             f"instead, run 'crm resource secret {of.resource} set {shlex.quote(of.name)}'"
         )
-    if of.has_value(value) and not any(of.compare(_nodes(session)).values()):
-        session.report(SecretResult("unchanged"))
-        return
-    is_replaced = os.path.exists(of.path)
-    _distribute(session, of, value)
-    session.report(SecretResult("changed"))
-    if is_replaced:
+    is_same, is_replaced = of.has_value(value, other_nodes(session.backend)), os.path.exists(of.path)
+    if not (is_same and session.dry_run):
+        _distribute(session, of, value)  # Even an unchanged value must replace the value of an offline node.
+    session.report(SecretResult("unchanged" if is_same else "changed"))
+    if is_replaced and not is_same:
         session.info(
             f"the cluster does not detect a changed secret: run 'crm resource restart {of.resource}' to apply it"
         )
@@ -191,7 +183,7 @@ def _remove_files(session: ShellSession, of: Secret, value: str | None) -> None:
     if removes:
         _refuse_unpermitted(of)
     _write(session, of, value)
-    failures = of.remove(_nodes(session)) if removes else []
+    failures = _failures(session, of.remove(other_nodes(session.backend))) if removes else []
     for failure in failures:
         session.warning(f"{failure}: the secret file was not removed")
     if failures:
@@ -217,7 +209,7 @@ def _show(session: ShellSession, of: Secret, _: list[str]) -> None:
 
 
 def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
-    found = of.compare(_nodes(session))
+    found = of.compare(other_nodes(session.backend))
     session.report(SecretComparison({node: not wrong for node, wrong in found.items()}))
     for node, wrong in found.items():
         session.out(f"{node}: {wrong or 'identical'}")

@@ -13,11 +13,9 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
-from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
-from manage.actions.run_on_nodes import known_nodes
-from manage.actions.secrets import Secret, stored_secrets
+from manage.actions.secrets import Delivery, Secret, other_nodes, synchronise_all
 from manage.cib_backend import Backend
 from manage.common.option_parser import Option, UsageError
 from manage.common.tool_error import Failure
@@ -38,7 +36,7 @@ Commands:
   stash RSC PARAM          move the value from the CIB to the secret files
   unstash RSC PARAM        move the value back to the CIB
   delete RSC PARAM         delete the parameter and its secret files
-  sync                     copy this node's secrets to all nodes
+  sync                     copy the newest secrets to all nodes now, using SSH for offline nodes
 """,
 )
 _TAG = "instance_attributes"
@@ -75,11 +73,11 @@ def _execute(call: ToolCall) -> int:
             "delete: see --help"
         )
     backend = open_backend()
-    nodes = known_nodes(backend) if backend.live else [local_node_name()]
+    nodes = other_nodes(backend)
     if words[0] == "sync" or (no_cib and words[0] in ("set", "delete")):
         reject_on_trial_copy(backend, f"'{words[0]}'")
     if words[0] == "sync":
-        return _report_failures([failure for each in stored_secrets() for failure in each.write(each.read(), nodes)])
+        return _report(synchronise_all(nodes))
     command, resource, name, *value = words
     of = Secret(resource, name)
     if no_cib:
@@ -103,7 +101,7 @@ def _in_cib(backend: Backend, of: Secret) -> str | None:
 def _delete_plain(backend: Backend, of: Secret, nodes: list[str]) -> int:
     """Delete a parameter that is not a secret, and any leftover secret files for it."""
     edit(backend, lambda copy: delete_parameter(copy, find_resource(copy, of.resource), _TAG, of.name))
-    return _report_failures(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
+    return _report(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
 
 
 def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> None:
@@ -132,9 +130,9 @@ def _without_cib(command: str, of: Secret, value: list[str], nodes: list[str]) -
     if command == "check":
         return _check(of, nodes)
     if command == "delete":
-        return _report_failures(of.remove(nodes))
+        return _report(of.remove(nodes))
     if command == "set" and value:
-        return _report_failures(of.write(value[0], nodes))
+        return _report(of.write(value[0], nodes))
     raise UsageError("-C can be used only with get, check, delete, or set with a value")
 
 
@@ -146,6 +144,12 @@ def _check(of: Secret, nodes: list[str]) -> int:
     wrong = [f"{node}: {what}" for node, what in of.compare(nodes).items() if what]
     _report_failures(wrong)
     return exit_codes.DIGEST if wrong else exit_codes.OK
+
+
+def _report(delivery: Delivery) -> int:
+    if delivery.offline:
+        sys.stderr.write(f"INFO: {delivery.offline_notice}\n")
+    return _report_failures(delivery.failures)
 
 
 def _report_failures(failures: list[str]) -> int:

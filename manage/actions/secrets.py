@@ -1,121 +1,189 @@
-"""Write, remove and compare secret parameter values, which are stored in files on each node instead of the CIB.
+"""Change and compare secret parameter values, which are stored in files on each node instead of the CIB.
 
-The behaviour follows Pacemaker's cibsecret. `ipc.access.secret_files` defines the file locations.
+A tool changes the local files, and the controller replicates them. Nodes that the controller cannot serve are reached
+with shell commands.
 """
 
 from __future__ import annotations
 
-import os
-from collections.abc import Callable, Sequence
-from hashlib import sha256
-from typing import TypeVar
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 
 from msgspec import Struct
 
+from crmd.client import Client, ClientError, names_server
+from crmd.secret_sync import shell_transfer
+from crmd.secret_sync.messages import (
+    TOPIC,
+    CompareSecret,
+    SecretsFailure,
+    SecretsOutcome,
+    SyncSecrets,
+    TransferError,
+    decode,
+    encode,
+)
+from crmd.secret_sync.records import Records, SecretKey, describe_difference, newest, updates_for
+from crmd.secret_sync.store import LocalSecrets
 from ipc import exit_codes
-from ipc.access.secret_files import NoSecret, read_secret, secret_path
+from ipc.access.secret_files import BYTES_MAX, NoSecret, read_secret, secret_path, secrets_directory
 from ipc.files.node_directories import NodeDirectories
-from ipc.files.permissions import confine, make_directory
-from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
-from manage.common.atomic_files import write_atomically
+from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, run_on
+from manage.cib_backend import Backend
 from manage.common.tool_error import Failure
 
-_T = TypeVar("_T")
 _TIMEOUT_S = 30.0
-_WRITE = (
-    'umask 077 && mkdir -p "${1%/*}" && chmod 700 "${1%/*}" "${1%/*/*}" && cat >"$1.new" && chmod 600 "$1.new" && '
-    'mv "$1.new" "$1"'
-)
-_ABSENT = "absent"
+
+
+class Delivery(Struct, frozen=True):
+    """The nodes that did not receive a change."""
+
+    failures: list[str]
+    """An error message for each node that failed."""
+    offline: list[str]
+    """The nodes that receive the change when they join."""
+
+    @property
+    def offline_notice(self) -> str:
+        return f"offline nodes receive the change when they join the cluster: {', '.join(self.offline)}"
 
 
 class Secret(Struct, frozen=True):
-    """A resource parameter whose value is stored in a file on each node."""
+    """A resource parameter whose value is stored in a file on each node. All methods raise Failure."""
 
     resource: str
     name: str
 
     @property
     def path(self) -> str:
-        """The path of the secret's file, which is the same on all nodes. Raises Failure."""
-        return str(_convert_errors(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
+        """The path of the secret's file, which is the same on all nodes."""
+        with _converted_errors():
+            return str(secret_path(NodeDirectories.from_environment(), self.resource, self.name))
 
     def read(self) -> str:
-        """Return the value stored on this node. Raises Failure."""
-        return _convert_errors(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
+        """Return the value stored on this node."""
+        with _converted_errors():
+            return read_secret(NodeDirectories.from_environment(), self.resource, self.name)
 
-    def has_value(self, value: str) -> bool:
-        """Return whether this node stores the given value."""
+    def has_value(self, value: str, nodes: Sequence[str]) -> bool:
+        """Return whether this node and the online nodes among `nodes` store the given value."""
         try:
-            return self.read() == value
+            return self.read() == value and not any(self.compare(nodes, with_offline=False).values())
         except Failure:
             return False
 
-    def write(self, value: str, nodes: Sequence[str]) -> list[str]:
-        """Store the value locally and then on the other nodes. Return their errors; a local error raises Failure."""
-        path = self.path
-        _make_directory(path)
-        write_atomically(path, value.encode(), 0o600)
-        others = [node for node in nodes if not is_local_node(node)]
-        return _failures(run_on(others, ["sh", "-c", _WRITE, "sh", path], _TIMEOUT_S, value.encode()))
+    def write(self, value: str, nodes: Sequence[str]) -> Delivery:
+        """Store the value on this node and on `nodes`."""
+        content = value.encode()
+        if len(content) > BYTES_MAX:
+            text = f"the value of '{self.name}' has {len(content)} bytes, but a secret can have at most {BYTES_MAX}"
+            raise Failure(exit_codes.DATA_ERROR, text)
+        return self._change(content, nodes)
 
-    def remove(self, nodes: Sequence[str]) -> list[str]:
-        """Remove the secret's file from the given nodes, and return any error messages."""
-        return _failures(run_on(nodes, ["rm", "-f", "--", self.path], _TIMEOUT_S))
+    def remove(self, nodes: Sequence[str]) -> Delivery:
+        """Delete the secret from this node and from `nodes`."""
+        return self._change(None, nodes)
 
-    def compare(self, nodes: Sequence[str]) -> dict[str, str]:
-        """Compare this secret's file on each other node with the local file.
-
-        Return an error message for each node, which is empty if the files match.
-        """
+    def compare(self, nodes: Sequence[str], *, with_offline: bool = True) -> dict[str, str]:
+        """Return for each node how its value differs from the local one, or "" if the values are equal."""
         self.read()
-        with open(self.path, "rb") as file:
-            ours = sha256(file.read()).hexdigest()
-        script = f'if [ -e "$1" ]; then sha256sum <"$1"; else echo {_ABSENT}; fi'
-        found = {}
-        others = [node for node in nodes if not is_local_node(node)]
-        for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
-            output = ran.out.split()[:1]
-            if ran.code:
-                found[ran.node] = f"could not be checked: {command_error_text(ran)}"
-            elif output == [_ABSENT]:
-                found[ran.node] = "the value is missing"
-            else:
-                found[ran.node] = "" if output == [ours] else "the value differs"
-        return found
+        key = (self.resource, self.name)
+        with _converted_errors():
+            own = _local().load()
+        outcome = _ask_controller(CompareSecret(key), nodes)
+        copies, errors = _fetch(_remaining(nodes, outcome, with_offline=with_offline))
+        found = outcome.reached | {node: describe_difference(own, other, key) for node, other in copies.items()}
+        found |= {node: f"could not be checked: {error}" for node, error in errors.items()}
+        return {node: found[node] for node in nodes if node in found}
+
+    def _change(self, value: bytes | None, nodes: Sequence[str]) -> Delivery:
+        with _converted_errors(exit_codes.ERROR if value is None else exit_codes.CANNOT_CREATE):
+            _local().load()  # Reject an unprivileged user before other nodes are contacted.
+            key = (self.resource, self.name)
+            _synchronise(nodes, {key})  # The new version must exceed all known ones, even if this clock is behind.
+            _local().change(key, value)
+            return _synchronise(nodes, {key})
 
 
-def stored_secrets() -> list[Secret]:
-    """Return the secrets stored on this node, sorted. Raises Failure."""
-    top = NodeDirectories.from_environment().state / "secrets"
+def other_nodes(backend: Backend) -> list[str]:
+    """Return the other nodes that store secrets. A CIB file has none, because it may describe another cluster."""
+    return [node for node in known_nodes(backend) if not is_local_node(node)] if backend.live else []
+
+
+def synchronise_all(nodes: Sequence[str]) -> Delivery:
+    """Give this node and `nodes` the newest secrets, using SSH for offline nodes. Raises Failure."""
+    with _converted_errors():
+        _local().prefer_unversioned()
+        keys = set(_local().load())
+        return _synchronise(nodes, keys, with_offline=True)
+
+
+def _synchronise(nodes: Sequence[str], keys: set[SecretKey], *, with_offline: bool = False) -> Delivery:
+    """Have the controller replicate all secrets, and exchange `keys` directly with the nodes where that fails.
+
+    Other secrets are not stored here, because this machine may not be a member.
+    """
+    outcome = _ask_controller(SyncSecrets(), nodes)
+    remaining = _remaining(nodes, outcome, with_offline=with_offline)
+    copies, errors = _fetch(remaining if keys else ())
+    own = _local().load()
+    current = {key: record for key, record in newest([own, *copies.values()])[0].items() if key in keys}
+    _local().merge(updates_for(own, current))
+    directory = secrets_directory(NodeDirectories.from_environment())
+    for key, record in current.items():
+        behind = [node for node, other in copies.items() if updates_for(other, {key: record})]
+        command, given = shell_transfer.write_command(directory, record)
+        errors |= {ran.node: command_error_text(ran) for ran in run_on(behind, command, _TIMEOUT_S, given) if ran.code}
+    if copies:
+        _ask_controller(SyncSecrets(), nodes)  # This forwards the fetched values, and clears failures on those nodes.
+    failures = [f"{node}: {_reasons(outcome.failed.get(node, ''), error)}" for node, error in errors.items()]
+    return Delivery(failures, [node for node in nodes if node not in (*outcome.reached, *remaining)])
+
+
+def _reasons(of_controller: str, of_command: str) -> str:
+    return f"{of_controller}. Copying the file also failed: {of_command}" if of_controller else of_command
+
+
+def _ask_controller(request: SyncSecrets | CompareSecret, nodes: Sequence[str]) -> SecretsOutcome:
+    """Send a request to the local controller. If it is stopped or cannot replicate, all nodes count as failed."""
+    if nodes and not names_server():
+        with suppress(ClientError), Client.connect() as client:
+            reply = decode(client.look_around(client.state().node, TOPIC, encode(request)).out)
+            if isinstance(reply, SecretsOutcome):
+                return reply
+            if isinstance(reply, SecretsFailure):
+                return SecretsOutcome({}, dict.fromkeys(nodes, reply.reason))
+    return SecretsOutcome({}, dict.fromkeys(nodes, ""))
+
+
+def _remaining(nodes: Sequence[str], outcome: SecretsOutcome, *, with_offline: bool) -> list[str]:
+    return [node for node in nodes if node in outcome.failed or (with_offline and node not in outcome.reached)]
+
+
+def _fetch(nodes: Sequence[str]) -> tuple[dict[str, Records], dict[str, str]]:
+    """Read the secrets of nodes with a shell command. Return the records and the errors, by node."""
+    copies, errors = {}, {}
+    command = shell_transfer.read_command(secrets_directory(NodeDirectories.from_environment()))
+    for ran in run_on(nodes, command, _TIMEOUT_S):
+        if ran.code:
+            errors[ran.node] = command_error_text(ran)
+            continue
+        try:
+            copies[ran.node] = shell_transfer.parse_output(ran.out)
+        except TransferError as error:
+            errors[ran.node] = str(error)
+    return copies, errors
+
+
+def _local() -> LocalSecrets:
+    return LocalSecrets(NodeDirectories.from_environment())
+
+
+@contextmanager
+def _converted_errors(code: int = exit_codes.NO_PERMISSION) -> Iterator[None]:
     try:
-        # Avoid glob(), which treats an unreadable directory as empty.
-        found = sorted(path for own in top.iterdir() if own.is_dir() for path in own.iterdir())
-        return [Secret(path.parent.name, path.name) for path in found if path.suffix != ".new"]
-    except FileNotFoundError:
-        return []
-    except OSError as error:
-        raise Failure(exit_codes.NO_PERMISSION, f"cannot read {top}: {error.strerror}") from None
-
-
-def _make_directory(path: str) -> None:
-    own = os.path.dirname(path)
-    secrets = os.path.dirname(own)
-    try:
-        make_directory(os.path.dirname(secrets), 0o750)
-        for directory in (secrets, own):
-            make_directory(directory, 0o700)
-            confine(directory, 0o700)
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {own}: {error.strerror}") from None
-
-
-def _failures(all_ran: list[NodeResult]) -> list[str]:
-    return [f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}" for ran in all_ran if ran.code]
-
-
-def _convert_errors(read: Callable[[], _T]) -> _T:
-    try:
-        return read()
+        yield
     except NoSecret as error:
         raise Failure(exit_codes.NO_SUCH, str(error)) from None
+    except OSError as error:
+        raise Failure(code, f"cannot access {error.filename or 'the secret files'}: {error.strerror}") from None

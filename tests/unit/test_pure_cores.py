@@ -27,7 +27,7 @@ SHELLS = {
         "remote_access.credential_files", "remote_access.gate", "remote_access.proxy_supervisor",
         "remote_access.remote_node_certificates", "remote_access.session", "serving.api", "serving.fair_semaphore",
         "serving.file_descriptor_limit", "serving.listener", "serving.query_worker", "serving.remote_node_channels",
-        "serving.sbd_drbd_status", "serving.subscription", "serving.xpath_query_process",
+        "serving.sbd_drbd_status", "serving.subscription", "serving.xpath_query_process", "secret_sync.store",
     },
     "heartbeat": {
         "__main__", "arbiter_command", "client", "cluster_queries", "command", "config.authkeys",

@@ -1,4 +1,5 @@
 """A probe that lacks a secret restarts nothing, and permits no second instance."""
+# ruff: noqa: SLF001 - the simulated agents have no secret files
 
 import re
 

@@ -60,8 +60,8 @@ sys.exit(subprocess.run(["sh", "-c", command.replace(state, "{tmp_path}/" + node
 """)
     (tmp_path / "bin/ssh").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
-    secret, nodes = Secret("db", "passwd"), [os.uname().nodename, "alpha", "beta", "gamma"]
-    assert secret.write("it's $HOME", nodes) == ["gamma: no route to host"]
+    secret, nodes = Secret("db", "passwd"), ["alpha", "beta", "gamma"]
+    assert secret.write("it's $HOME", nodes).failures == ["gamma: no route to host"]
     assert (tmp_path / "alpha/secrets/db/passwd").read_text() == "it's $HOME"
     (tmp_path / "beta/secrets/db/passwd").write_text("other")
     assert secret.compare(nodes) == {
@@ -69,7 +69,7 @@ sys.exit(subprocess.run(["sh", "-c", command.replace(state, "{tmp_path}/" + node
         "beta": "the value differs",
         "gamma": "could not be checked: no route to host",
     }
-    assert secret.remove(nodes) == ["gamma: no route to host"]
+    assert secret.remove(nodes).failures == ["gamma: no route to host"]
     assert not (tmp_path / "alpha/secrets/db/passwd").exists()
 
 

@@ -35,7 +35,7 @@ def test_device_query_uses_secrets_and_reports_the_monitor_error(tmp_path: Path)
         done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         return done.returncode, done.stderr
 
-    assert "cannot read the secret password" in asked()[1]
+    assert "the secret password is missing" in asked()[1]
     secret = tmp_path / "secrets/board/password"
     secret.parent.mkdir(parents=True)
     secret.touch(0o600)

@@ -311,7 +311,7 @@ def test_secrets_from_local_files_reach_the_agent(tmp_path: Path) -> None:
     monitor = operation("ocf:pacekeeper:Dummy", "monitor", parameters={"passwd": MARK, "state": "x"})
     assert launch(found.prepare(monitor)).environment["OCF_RESKEY_passwd"] == "geheim"
     secret.unlink()
-    with pytest.raises(SecretMissing, match=r"cannot read the secret passwd from .*: No such file") as caught:
+    with pytest.raises(SecretMissing, match="the secret passwd is missing on this node") as caught:
         found.prepare(operation("ocf:pacekeeper:Dummy", "start", parameters={"passwd": MARK}))
     assert caught.value.status == OperationStatus.NO_SECRETS
     # What can't be stopped would get the node fenced.
