@@ -45,7 +45,7 @@ def node() -> Iterator[Node]:
         lab.wait_for("both are there", lambda: "Online: [ node1 node2 ]" in run_as(first, "root", "crm_mon -1").stdout)
         first.run(["crm", "configure"], stdin=CONFIGURATION)
         lab.wait_for("db is promoted", lambda: "Promoted" in said(first, "crm_resource -W -r db"))
-        said(first, "crm resource secret page set fake right", fails=1)  # node2 is not reached, and need not be
+        said(first, "crm resource secret page set fake right")
         said(first, "crm_resource --wait")
         yield first
 

@@ -280,7 +280,8 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
     code, told = crm("cluster", "diff", "/etc/notes")
     assert (code, "ha.cf has 'remote-commands off'" in told) == (1, True), told
     assert "/etc/notes could not be read on node1" in told
-    assert crm("resource", "secret", "three", "set", "password", "marlin")[0] == 1
+    assert crm("resource", "secret", "three", "set", "password", "marlin")[0] == 0
+    assert lab["node1"].run(["cibsecret", "get", "three", "password"]).stdout == "marlin\n"
     assert lab["node1"].run(["crm", "cluster", "run", "true", "node2"], check=False).returncode == 1
 
 
