@@ -138,6 +138,15 @@ def is_local(address: str, device: str = "") -> bool:
     return True
 
 
+def needs_device_binding(local: str, peer: str) -> bool:
+    """Return whether a connection must be bound to its link's interface, because the routing table prefers another.
+
+    Otherwise the binding is harmful. Linux answers ARP requests on every interface, so IPv4 replies can arrive on
+    another interface on the same switch (ARP flux). A bound socket would not receive them.
+    """
+    return family_of(local) == socket.AF_INET6 or own_address_to(peer) != local
+
+
 def own_address_to(address: str) -> str:
     """Return the source address for packets to `address`, or an empty string if there is no route. Sends nothing."""
     try:

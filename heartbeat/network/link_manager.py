@@ -42,15 +42,30 @@ class LinkManager:
     def begin(self, links: list[UdpLink], nodes: tuple[str, ...]) -> None:
         """Start reading from additional links, and size all socket buffers for the given nodes."""
         self.links, self.nodes = [*self.links, *links], nodes
-        self._fit_buffers()
         for link in links:
             self._listen(link)
+        self._update_address_sockets()
+        self._fit_buffers()
+
+    def _update_address_sockets(self) -> None:
+        """Let each IPv4 unicast link receive on all interfaces, provided that its address identifies the link."""
+        links = [link for link in self.links if link.is_affected_by_arp_flux]
+        ends = [(link.local, link.port) for link in links]
+        for link in links:
+            address = link.local if ends.count((link.local, link.port)) == 1 else ""
+            if address != (link.address_socket.getsockname()[0] if link.address_socket else ""):
+                self._stop_listening(link)
+                link.receive_by_address(address)
+                self._listen(link)
+                self._fit_buffers()
 
     def _listen(self, link: UdpLink) -> None:
-        asyncio.get_running_loop().add_reader(link.socket.fileno(), self._read, link)
+        for sock in link.sockets:
+            asyncio.get_running_loop().add_reader(sock.fileno(), self._read, link)
 
     def _stop_listening(self, link: UdpLink) -> None:
-        asyncio.get_running_loop().remove_reader(link.socket.fileno())
+        for sock in link.sockets:
+            asyncio.get_running_loop().remove_reader(sock.fileno())
         if (timer := self._resting.pop(link, None)) is not None:
             timer.cancel()
 
@@ -80,7 +95,8 @@ class LinkManager:
             self._read_batch(link)
 
     def _fit_buffers(self) -> None:
-        lacking = sorted({setting for link in self.links for setting in fit_buffers(link.socket, self.nodes)})
+        sockets = [sock for link in self.links for sock in link.sockets]
+        lacking = sorted({setting for sock in sockets for setting in fit_buffers(sock, self.nodes)})
         if lacking and lacking != self._lacking:
             text = (
                 f"The socket buffers are too small for the heartbeats of {len(self.nodes)} nodes, so "
@@ -225,3 +241,4 @@ class LinkManager:
             self._note(Note("notice", "link.renewed", text, {"link": link.name}))
         link.local = ends.local
         link.retarget(plan, ends.targets)
+        self._update_address_sockets()

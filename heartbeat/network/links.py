@@ -37,6 +37,8 @@ _RECEIVE_BYTES = 65_536
 _RECEIVE_AT_ONCE = 64
 """The maximum number of datagrams read before returning to the event loop."""
 
+_Socket = socket.socket
+"""The type's name for use in `UdpLink`, whose field hides the module."""
 Receive = Callable[["UdpLink", bytes, tuple[str, int]], None]
 
 
@@ -143,6 +145,34 @@ class UdpLink(msgspec.Struct, eq=False):
     """The MTU black holes on this link, by peer (`heartbeat.network.mtu_probes`)."""
     retired: bool = False
     """Whether the link was removed from ha.cf. It stays open while a peer depends on it."""
+    address_socket: _Socket | None = None
+    """Receives the datagrams for `local` on all interfaces. See `receive_by_address`."""
+
+    @property
+    def sockets(self) -> tuple[_Socket, ...]:
+        """The sockets on which datagrams arrive."""
+        return (self.socket,) if self.address_socket is None else (self.socket, self.address_socket)
+
+    @property
+    def is_affected_by_arp_flux(self) -> bool:
+        """Whether this is an IPv4 unicast link between machines."""
+        return self.directed and not self.plan.is_ipv6 and not self.bind
+
+    def receive_by_address(self, address: str) -> None:
+        """Also receive the datagrams for an IPv4 address that arrive on other interfaces. "" turns this off.
+
+        Linux answers ARP requests on every interface. If two interfaces are on one switch, a peer can therefore send
+        this link's datagrams to the wrong one (ARP flux).
+        """
+        if self.address_socket is not None:
+            self.address_socket.close()
+            self.address_socket = None
+        if address:
+            with contextlib.suppress(OSError), contextlib.ExitStack() as undo:  # the address may belong to a VRF
+                sock = undo.enter_context(udp_socket(""))
+                sock.bind((address, self.port))
+                undo.pop_all()
+                self.address_socket = sock
 
     @property
     def reaches(self) -> tuple[tuple[str, int], ...]:
@@ -201,15 +231,19 @@ class UdpLink(msgspec.Struct, eq=False):
 
         Return how many were read, or None if the limit was reached and more may be waiting.
         """
+        counts = [self._receive_from(sock, give) for sock in self.sockets]
+        return None if _RECEIVE_AT_ONCE in counts else sum(counts)
+
+    def _receive_from(self, sock: _Socket, give: Receive) -> int:
         for count in range(_RECEIVE_AT_ONCE):
             try:
-                data, source = self.socket.recvfrom(_RECEIVE_BYTES)
+                data, source = sock.recvfrom(_RECEIVE_BYTES)
             except (BlockingIOError, InterruptedError):
                 return count
             except OSError:
                 continue  # an ICMP error from an earlier send to a peer that is not running
             give(self, data, source[:2])
-        return None
+        return _RECEIVE_AT_ONCE
 
     def peers_heard(self, since: Milliseconds) -> tuple[str, ...]:
         """Return the sorted names of the peers whose packets arrived on this link since the given time."""
@@ -238,8 +272,9 @@ class UdpLink(msgspec.Struct, eq=False):
         self.plan, self.targets = plan, targets
 
     def close(self) -> None:
-        """Close the socket."""
-        self.socket.close()
+        """Close the sockets."""
+        for sock in self.sockets:
+            sock.close()
 
 
 def open_links(links: tuple[Link, ...], bind: str | None) -> list[UdpLink]:
@@ -398,7 +433,7 @@ def own_ipv6_addresses(links: Sequence[Link]) -> dict[Link, str]:
 
 
 def udp_socket(device: str, family: socket.AddressFamily = socket.AF_INET) -> socket.socket:
-    """Create a UDP socket that is restricted to one interface and not yet bound to a port. Raises OSError."""
+    """Create a UDP socket that is restricted to `device`, if given, and not yet bound to a port. Raises OSError."""
     sock = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
     try:
         if family == socket.AF_INET6:  # an IPv4 link may use the same port

@@ -21,7 +21,7 @@ from heartbeat.crypto.stream_auth import FRAME_BYTES_MAX, NONCE_BYTES, Handshake
 from heartbeat.file_changes import NarrowPath
 from heartbeat.ip_addresses import TCP_HEADER_BYTES, ip_header_bytes, is_ipv6, is_link_local, with_port
 from heartbeat.messages import Engine, Member
-from heartbeat.network.interfaces import SocketAddress, family_of, is_local, socket_address
+from heartbeat.network.interfaces import SocketAddress, family_of, is_local, needs_device_binding, socket_address
 from heartbeat.network.links import LastHeard
 from heartbeat.session.messages import PeerLinkDown, PeerLinkUp, Segment, SegmentReceived
 from ipc.time_units import Milliseconds
@@ -298,8 +298,9 @@ class StreamHub:
         path = link.narrow.get(name)
         sock = socket.socket(family_of(link.local), socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
         try:
-            with contextlib.suppress(PermissionError):
-                sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
+            if needs_device_binding(link.local, heard.address):
+                with contextlib.suppress(PermissionError):
+                    sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
             if path is not None:  # TCP announces the segment size to the peer, so it applies in both directions
                 segment = path.passes - ip_header_bytes(heard.address) - TCP_HEADER_BYTES
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)

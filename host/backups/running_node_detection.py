@@ -32,11 +32,16 @@ def listen_for_heartbeats(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbe
     opener, found = DatagramOpener(keys), dict[str, Heartbeat]()
     with ExitStack() as stack:
         try:
-            links = {stack.enter_context(link.socket): link.name for link in open_links(config.links, None)}
+            configured = open_links(config.links, None)
         except LinkError as error:
             raise Failure(
                 exit_codes.CONFIG, f"this machine cannot open a network link that the backup's ha.cf defines: {error}"
             ) from None
+        for link in configured:
+            stack.callback(link.close)
+            if link.is_affected_by_arp_flux:
+                link.receive_by_address(link.local)
+        links = {sock: link.name for link in configured for sock in link.sockets}
         until = time.monotonic() + _BEATS * config.keepalive / 1000
         while (left := until - time.monotonic()) > 0:
             for ready in select.select(list(links), [], [], left)[0]:

@@ -17,7 +17,13 @@ from typing import Literal
 from msgspec import Struct
 
 from heartbeat.config.links import Bcast, Mcast
-from heartbeat.network.interfaces import SocketAddress, family_of, socket_address, without_fragmentation
+from heartbeat.network.interfaces import (
+    SocketAddress,
+    family_of,
+    needs_device_binding,
+    socket_address,
+    without_fragmentation,
+)
 from heartbeat.network.links import open_links, udp_socket
 from host.joining.link_check import PathTest
 from host.joining.messages import Heard
@@ -74,7 +80,8 @@ class Probes:
 
     def _open_socket(self, end: PathEnds) -> _LinkSocket:
         if end.kind == "ucast":
-            connected = self._open.enter_context(udp_socket(end.device, family_of(end.own)))
+            device = end.device if needs_device_binding(end.own, end.other) else ""
+            connected = self._open.enter_context(udp_socket(device, family_of(end.own)))
             connected.bind(socket_address(end.own, end.port, end.device))
             connected.connect(socket_address(end.other, end.other_port or end.port, end.device))
             way = _LinkSocket(connected, None)

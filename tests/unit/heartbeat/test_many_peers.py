@@ -85,6 +85,7 @@ class Link:
 
     def __init__(self):
         self.socket, self.peer = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+        self.sockets, self.is_affected_by_arp_flux = (self.socket,), False
 
     def receive(self, give):
         count = 0

@@ -1,0 +1,22 @@
+"""A cluster works although its packets arrive on another interface that is connected to the same switch."""
+
+import pytest
+
+from lab.namespaces.network import hardware_address
+from tests.lab.bare_site import machines
+from tests.lab.debian_site import join_line
+
+pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=25, watches=("heartbeat/network/", "host/joining/"))]
+
+
+def test_nodes_join_although_arp_resolves_to_their_second_interfaces():
+    with machines(2) as site:
+        for name, peer, second in (("n1", "n2", "10.9.0.1"), ("n2", "n1", "10.9.0.2")):
+            node = site.lab[name]
+            site.lab._switch.connect(f"{name}-eth1", node.pid, "eth1", second, 24)  # noqa: SLF001
+            site.do("sysctl net.ipv4.conf.all.rp_filter=2", name)
+            site.do(f"ip neighbour replace {node.address} lladdr {hardware_address(second)} dev eth0", peer)
+        site.do(f"{join_line(site.do('crm cluster init -y -i eth0'))} -y", "n2")
+        site.wait_online()
+        site.do("crm configure property batch-limit=17", "n2")
+        assert "batch-limit=17" in site.do("crm configure show", "n1")
