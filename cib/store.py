@@ -2,7 +2,7 @@
 
 - `cib.xml`: the configuration in Pacemaker's format. It may be edited while the cluster is stopped.
 - `cib.history`: the record of its version history.
-- `cib.committed`: the newest version that was committed while a voter was absent.
+- `commit-mark.json`: the newest version that was committed while a voter was absent.
 - `cib-N.raw`: archived versions. The newest has the same content as cib.xml.
 - `kept-N.xml`, `kept-N.json`: conflicting copies, and the reason for each.
 - `cib.journal`: acknowledged changes that the other files do not have yet (see `cib.disk.journal`).
@@ -52,7 +52,7 @@ from ipc.transport.safe_decoding import from_json
 
 DOCUMENT = "cib.xml"
 RECORD = "cib.history"
-COMMIT_MARK = "cib.committed"
+COMMIT_MARK = "commit-mark.json"
 ARCHIVES_MAX = 100
 """The number of archived versions to keep, as in Pacemaker."""
 CONFLICTING_COPIES_MAX = 50
