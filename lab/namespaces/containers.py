@@ -32,7 +32,7 @@ def missing() -> str:
 
 def set_up(node: Node) -> None:
     """Configure Podman on a node. Call this after each boot."""
-    node.run(["mount", "-t", "cgroup2", "none", "/sys/fs/cgroup"])
+    node.run(["sh", "-c", "test -e /sys/fs/cgroup/cgroup.procs || mount -t cgroup2 none /sys/fs/cgroup"])
     for name, text in SETTINGS.items():
         node.run(["sh", "-c", f"mkdir -p /etc/containers && cat >/etc/containers/{name}"], stdin=text)
 

@@ -19,9 +19,6 @@ from lab.namespaces.node import COMMANDS, HANGS_S, UMASK, LabError, Node
 ROOT = Path(__file__).parents[2]
 SYSTEMD = Path("/lib/systemd/systemd")
 BUS = Path("/lib/systemd/system/dbus.socket")
-CGROUP = Path("/sys/fs/cgroup/systemd")
-"""The cgroup hierarchy that systemd requires. It must exist on the host, because a namespace cannot create it."""
-UNIFIED = CGROUP.parent / "unified"
 _ENABLED_BY_PACKAGES = Path("/var/lib/systemd/deb-systemd-helper-enabled")
 """Debian's record of the links that packages created under /etc/systemd/system, including links removed since."""
 PATH = f"{COMMANDS}:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -29,7 +26,7 @@ PATH = f"{COMMANDS}:/usr/sbin:/usr/bin:/sbin:/bin"
 _BOOT = """\
 set -e
 exec 3<&0 4>&1 </dev/null >&2
-for group in $GROUPS; do echo $$ >"$group/cgroup.procs"; done
+echo $$ >"$CGROUP/cgroup.procs"
 (   # kill the node when its lab exits
     exec 4>&-
     read -r word <&3 || :
@@ -54,16 +51,15 @@ for d in /*; do
 done
 mount -t proc proc "$R/proc"; mount -t sysfs sysfs "$R/sys" -o ro
 [ ! -e "$R/proc/sysrq-trigger" ] || mount --bind /dev/null "$R/proc/sysrq-trigger"
-for d in run tmp dev sys/fs/cgroup; do mount -t tmpfs tmpfs "$R/$d"; done
+for d in run tmp dev; do mount -t tmpfs tmpfs "$R/$d"; done
 chmod 755 "$R/dev"  # in a sticky directory not even root can redirect into a device that somebody else owns
 cat /proc/sys/kernel/random/uuid >"$R/run/boot_id"; mount --bind "$R/run/boot_id" "$R/proc/sys/kernel/random/boot_id"
 for d in "$PYTHON" "$VENV"; do [ -d "$R$d/bin" ] || { mkdir -p "$R$d"; mount --bind -o ro "$d" "$R$d"; }; done
 for d in "$CHECKOUT" "$LAB"; do [ -d "$R$d" ] || mkdir -p "$R$d"; mount --bind "$d" "$R$d"; done  # they may be in /tmp
 for d in null zero full random urandom tty; do touch "$R/dev/$d"; mount --bind "/dev/$d" "$R/dev/$d"; done
-mkdir "$R/dev/pts" "$R/dev/shm" "$R/sys/fs/cgroup/systemd" "$R/sys/fs/cgroup/unified"
+mkdir "$R/dev/pts" "$R/dev/shm"
 mount -t devpts devpts "$R/dev/pts" -o newinstance,ptmxmode=0666; ln -s pts/ptmx "$R/dev/ptmx"
-mount -t cgroup -o none,name=systemd cgroup "$R/sys/fs/cgroup/systemd"
-mount -t cgroup2 cgroup2 "$R/sys/fs/cgroup/unified"
+mount -t cgroup2 cgroup2 "$R/sys/fs/cgroup"
 mkdir "$R/lab"; mount --bind "$LAB" "$R/lab"
 mount --bind "$OWN/../units" "$R/etc/systemd/system"
 : >"$R/etc/machine-id"; hostname "$NAME"
@@ -90,9 +86,17 @@ BARE: Mapping[str, str | None] = {
 
 def unavailable() -> str:
     """Return the reason why this host cannot boot systemd nodes, or an empty string if it can."""
-    if not (SYSTEMD.exists() and BUS.exists() and CGROUP.is_dir()):
-        return "needs systemd, dbus and the cgroup hierarchy of systemd"
+    if not (SYSTEMD.exists() and BUS.exists() and _own_cgroup()):
+        return "needs systemd, dbus and a mounted cgroup v2 hierarchy"
     return available()
+
+
+def _own_cgroup() -> Path | None:
+    """Return this process's directory in the cgroup v2 hierarchy, which may be mounted alone or beside v1."""
+    mounts = [line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines()]
+    path = Path("/proc/self/cgroup").read_text(encoding="utf-8").rpartition("0::/")[2].strip()
+    groups = (Path(point, path) for _, point, kind, *_ in mounts if kind == "cgroup2")
+    return next((group for group in groups if (group / "cgroup.procs").exists()), None)
 
 
 class SystemdNode(Node):
@@ -165,26 +169,17 @@ class SystemdNode(Node):
         template, instance, _ = unit.partition("@")
         inside = "system-" + template.replace("-", "\\x2d") + ".slice/" if instance else ""
         try:
-            return bool((self._groups[-1] / f"system.slice/{inside}{unit}.service/cgroup.procs").read_text("ascii"))
+            return bool((self._cgroup / f"system.slice/{inside}{unit}.service/cgroup.procs").read_text("ascii"))
         except OSError:
             return False
 
     @cached_property
-    def _groups(self) -> list[Path]:
-        """The node's cgroups, one under this process's cgroup in each hierarchy that needs no configuration.
-
-        If nodes shared a cgroup, systemd would confuse their units of the same name. The last entry is the cgroup in
-        which systemd tracks a unit's processes.
-        """
-        name = f"{self.directory.parent.name}-{self.name}"
-        found = []
-        for line in Path("/proc/self/cgroup").read_text(encoding="ascii").splitlines():
-            _, controllers, path = line.split(":", 2)
-            hierarchy = CGROUP.parent / (controllers.removeprefix("name=") or "unified")
-            # A new cpu cgroup does not allow real-time scheduling.
-            if hierarchy.is_dir() and not controllers.startswith("cpu"):
-                found.append(hierarchy / path.lstrip("/") / name)
-        return sorted(found, key=lambda group: (group.is_relative_to(UNIFIED), group.is_relative_to(CGROUP)))
+    def _cgroup(self) -> Path:
+        """The node's own cgroup. If nodes shared one, systemd would confuse their units of the same name."""
+        parent = _own_cgroup()
+        if parent is None:
+            raise LabError(f"cannot boot {self.name}: no cgroup v2 hierarchy is mounted")
+        return parent / f"{self.directory.parent.name}-{self.name}"
 
     def _boot(self) -> None:
         if self._holder is not None:
@@ -194,20 +189,18 @@ class SystemdNode(Node):
     def _clear(self) -> None:
         super()._clear()
         deadline = time.monotonic() + HANGS_S
-        for group in self._groups:
-            while group.exists() and not _remove(group):
-                if time.monotonic() > deadline:
-                    raise LabError(f"{self.name}: processes are left in {group}")
-                time.sleep(0.01)
+        while self._cgroup.exists() and not _remove(self._cgroup):
+            if time.monotonic() > deadline:
+                raise LabError(f"{self.name}: processes are left in {self._cgroup}")
+            time.sleep(0.01)
 
     def _start_holder(self, _plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> "subprocess.Popen[bytes]":
-        for group in self._groups:
-            group.mkdir(exist_ok=True)
+        self._cgroup.mkdir(exist_ok=True)
         for name in ("own", "units"):
             (self.directory / name).mkdir(exist_ok=True)
         environment = {
             "PATH": os.environ["PATH"],
-            "GROUPS": " ".join(map(str, self._groups)),
+            "CGROUP": str(self._cgroup),
             "LAB": str(self.directory.parent),
             "OWN": str(self.directory / "own"),
             "CHECKOUT": str(ROOT),
