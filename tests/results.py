@@ -29,6 +29,7 @@ class Result(msgspec.Struct, frozen=True):
     long: bool = False
     error: str = ""
     """The traceback of a failure. It names the random seed, which an interrupted run would otherwise lose."""
+    skip_message: str = ""
 
 
 def read(path: Path) -> dict[str, Result]:
@@ -71,7 +72,7 @@ class Recorder:
 
     def pytest_collectreport(self, report):
         if not report.passed:
-            append(self._path, [Result(report.nodeid, report.outcome, time.time())])
+            append(self._path, [Result(report.nodeid, report.outcome, time.time(), skip_message=_skip_message(report))])
 
     def pytest_runtest_logreport(self, report):
         self._reports[report.nodeid].append(report)
@@ -84,4 +85,11 @@ class Recorder:
         seconds = sum(each.duration for each in reports)
         error = "\n".join(each.longreprtext for each in reports if each.failed).encode(errors="replace").decode()
         is_long = "long" in report.keywords
-        append(self._path, [Result(report.nodeid, outcome, time.time(), seconds, retryable, is_long, error)])
+        message = "".join(map(_skip_message, reports))
+        append(self._path, [Result(report.nodeid, outcome, time.time(), seconds, retryable, is_long, error, message)])
+
+
+def _skip_message(report) -> str:
+    if not report.skipped:
+        return ""
+    return report.wasxfail if hasattr(report, "wasxfail") else report.longrepr[2].removeprefix("Skipped: ")

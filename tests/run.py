@@ -1,12 +1,11 @@
 """Runs the tests in stages, and lists at the end what was skipped and why.
 
-usage: ./run test [--quick | --extended | --full] [--only STAGE]... [--again]
+usage: ./run test [--quick | --extended | --full] [--only STAGE]... [--again] [--strict-skips]
 """
 
 import argparse
 import hashlib
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -14,6 +13,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -22,7 +22,7 @@ from typing import Literal
 
 import msgspec
 
-from tests import results, selection, turns
+from tests import allowed_skips, results, selection, turns
 
 ROOT = Path(__file__).parent.parent
 BIN = Path(sys.executable).parent
@@ -84,9 +84,9 @@ class Outcome:
     stage: Stage
     ok: bool
     seconds: float
-    output: str
     tests: list[results.Result]
     retried: list[str]
+    forbidden_skips: list[results.Result]
 
 
 def pytest(*arguments: str) -> tuple[str, ...]:
@@ -146,6 +146,9 @@ def main() -> int:
         action="store_true",
         help="retry timeouts and setup errors once, alone; a failed assertion is never retried",
     )
+    parser.add_argument(
+        "--strict-skips", action="store_true", help="fail on a skip that is not listed in tests/allowed_skips.py"
+    )
     options = parser.parse_args()
     chosen = [
         stage
@@ -158,7 +161,7 @@ def main() -> int:
         parser.error("these options select no stage")
     suite = "full" if options.full else "extended" if options.extended else "standard"
     with resumable_directory(chosen) if options.full else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
-        outcomes = Runner(suite, Path(path), retry=options.again).run_stages(chosen)
+        outcomes = Runner(suite, Path(path), retry=options.again, strict_skips=options.strict_skips).run_stages(chosen)
     report(outcomes)
     return 0 if all(outcome.ok for outcome in outcomes) else 1
 
@@ -186,6 +189,7 @@ class Runner:
     suite: selection.Suite
     directory: Path
     retry: bool
+    strict_skips: bool = False
 
     def run_stages(self, chosen: list[Stage]) -> list[Outcome]:
         for test in (test for stage in chosen for test in self._results(stage) if test.error):
@@ -202,7 +206,7 @@ class Runner:
     def _finish(self, stage: Stage, background: tuple[subprocess.Popen[bytes], Path] | None = None) -> Outcome:
         print(f"== {stage.name}: {' '.join(stage.command)}", flush=True)  # noqa: T201
         start = time.monotonic()
-        output, code = wait(stage, *background) if background else run(stage, stage.command, self._planned(stage))
+        code = wait(stage, *background) if background else run(stage, stage.command, self._planned(stage))
         failed = [test for test in self._results(stage) if test.outcome == "failed"]
         retried = []
         completed = code == 0 or (code == TESTS_FAILED and failed) or (code == NO_TESTS and self._results(stage))
@@ -214,7 +218,10 @@ class Runner:
         tests = self._results(stage)
         if long := [test for test in tests if test.long]:
             results.append(turns.history_file(), long)
-        return Outcome(stage, bool(completed) and not failed, time.monotonic() - start, output, tests, retried)
+        skips = [test for test in tests if test.outcome == "skipped" and self.strict_skips]
+        forbidden = [test for test in skips if not allowed_skips.reason_for(test, full=self.suite == "full")]
+        ok = bool(completed) and not failed and not forbidden
+        return Outcome(stage, ok, time.monotonic() - start, tests, retried, forbidden)
 
     def _results(self, stage: Stage) -> list[results.Result]:
         return list(results.read(self.directory / f"{stage.name}.jsonl").values())
@@ -234,12 +241,14 @@ class Runner:
     def _planned(self, stage: Stage) -> dict[str, str]:
         """Write the stage's plan, and return the environment that names it."""
         history = results.read(turns.history_file())
+        skipped = {name: test.at for name, test in history.items() if test.outcome == "skipped"}
         plan = selection.Plan(
             self.suite,
             finished=frozenset(test.test for test in self._results(stage)),
             long_s=stage.long_s,
-            # A failed test goes to the front of the queue. One that cannot run on this machine must not stay there.
-            last_passed={name: -1 if test.outcome == "failed" else test.at for name, test in history.items()},
+            # A test that did not pass goes to the front of the queue.
+            last_passed={name: test.at if test.outcome == "passed" else -1 for name, test in history.items()},
+            last_skipped=skipped,
             changed=turns.changed_paths(ROOT),
             turn=turns.turn(ROOT),
         )
@@ -248,18 +257,16 @@ class Runner:
         return self._environment(stage) | {selection.PLAN_VARIABLE: str(path)}
 
 
-def run(stage: Stage, command: tuple[str, ...], environment: dict[str, str]) -> tuple[str, int]:
-    """Run a command with its output shown as it comes; returns the output and the exit code."""
+def run(stage: Stage, command: tuple[str, ...], environment: dict[str, str]) -> int:
+    """Run a command, show its output as it arrives, and return its exit code."""
     process = subprocess.Popen(
         command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
     )
     assert process.stdout is not None
-    lines = []
     with watched(stage, process):
         for line in process.stdout:
-            lines.append(line.decode(errors="replace"))
-            print(lines[-1], end="", flush=True)  # noqa: T201
-        return "".join(lines), process.wait()
+            print(line.decode(errors="replace"), end="", flush=True)  # noqa: T201
+        return process.wait()
 
 
 @contextmanager
@@ -286,13 +293,12 @@ def in_the_background(stage: Stage, environment: dict[str, str]) -> Iterator[tup
                 process.wait()
 
 
-def wait(stage: Stage, process: subprocess.Popen[bytes], log: Path) -> tuple[str, int]:
-    """Wait for a background stage, and return its output and exit code."""
+def wait(stage: Stage, process: subprocess.Popen[bytes], log: Path) -> int:
+    """Wait for a background stage, show its output, and return its exit code."""
     with watched(stage, process):
         code = process.wait()
-    output = log.read_text(errors="replace")
-    print(output, end="", flush=True)  # noqa: T201
-    return output, code
+    print(log.read_text(errors="replace"), end="", flush=True)  # noqa: T201
+    return code
 
 
 @contextmanager
@@ -318,17 +324,28 @@ def report(outcomes: list[Outcome]) -> None:
     names = [outcome.stage.name for outcome in outcomes]
     for each in outcomes:
         after = f" after {each.stage.beside}, beside which it ran" if each.stage.beside in names else ""
-        lines.append(f"{'ok' if each.ok else 'FAILED':7}{each.stage.name:12}{each.seconds:7.1f} s{after}")
-    if skipped := [line for each in outcomes for line in re.findall(r"^SKIPPED (.*)", each.output, re.MULTILINE)]:
-        lines += ["== skipped", *skipped]
+        verdict = (
+            "FAILED" if not each.ok else "skipped" if {test.outcome for test in each.tests} == {"skipped"} else "ok"
+        )
+        lines.append(f"{verdict:8}{each.stage.name:12}{each.seconds:7.1f} s{after}")
+    tests = [test for each in outcomes for test in each.tests]
+    if skipped := [test for test in tests if test.outcome == "skipped"]:
+        lines += ["== skipped", *_skips_by_file(skipped)]
+    if forbidden := [test for each in outcomes for test in each.forbidden_skips]:
+        lines += ["== skips that are not allowed: provide the prerequisite, or add them to tests/allowed_skips.py"]
+        lines += _skips_by_file(forbidden)
     if retried := [name for each in outcomes for name in each.retried]:
         lines += ["== retried after a timeout or a setup error", *retried]
-    tests = [test for each in outcomes for test in each.tests]
     if failed := [test.test for test in tests if test.outcome == "failed"]:
         lines += ["== failed", *failed]
     passed = sum(test.outcome == "passed" for test in tests)
     lines.append(f"{passed} passed, {max(len(failed), sum(not each.ok for each in outcomes))} failed")
     print("\n".join(lines))  # noqa: T201
+
+
+def _skips_by_file(skips: list[results.Result]) -> list[str]:
+    counts = Counter(f"{skip.test.partition('::')[0]}: {skip.skip_message}" for skip in skips)
+    return [f"[{count}] {text}" for text, count in counts.items()]
 
 
 if __name__ == "__main__":

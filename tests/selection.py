@@ -64,6 +64,8 @@ class Plan(msgspec.Struct, frozen=True):
     """Tests that ran before the run was interrupted."""
     long_s: float
     last_passed: dict[str, float]
+    last_skipped: dict[str, float]
+    """The tests whose last run was a skip, with its time."""
     changed: list[str]
     turn: int
 
@@ -94,7 +96,11 @@ def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
         for item in items
         if (marker := item.get_closest_marker("long"))
     }
-    batch = turns.choose(list(long.values()), plan.changed, plan.turn, plan.long_s, plan.last_passed)
+    # Skipped tests have their own queue. They have not passed, so in a common queue they would displace all others.
+    skipped = [test for test in long.values() if test.name in plan.last_skipped]
+    others = [test for test in long.values() if test.name not in plan.last_skipped]
+    batch = turns.choose(others, plan.changed, plan.turn, plan.long_s, plan.last_passed)
+    batch |= turns.choose(skipped, plan.changed, plan.turn, plan.long_s, plan.last_skipped)
     return [item for item in items if item not in long or item.nodeid in batch]
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests import run, selection
+from tests import allowed_skips, run, selection
 
 HEADER = """
 import pathlib, pytest, time
@@ -22,11 +22,11 @@ def run_suite(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "ROOT", tmp_path)
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.conftest\n")
 
-    def run_module(source, suite="standard", directory="results", options=()):
+    def run_module(source, suite="standard", directory="results", options=(), strict_skips=False):
         (tmp_path / "test_it.py").write_text(HEADER + source)
         (tmp_path / directory).mkdir(exist_ok=True)
         stage = run.Stage("it", run.pytest(*options, "test_it.py"), True, 1, long_s=10)
-        (outcome,) = run.Runner(suite, tmp_path / directory, retry=True).run_stages([stage])
+        (outcome,) = run.Runner(suite, tmp_path / directory, retry=True, strict_skips=strict_skips).run_stages([stage])
         return outcome
 
     return run_module
@@ -110,6 +110,47 @@ def test_long(number): ...
     assert names(run_suite(source).tests) == ["quick"]
     assert names(run_suite(source, "extended", "first").tests) == ["long[1]", "slow"]
     assert names(run_suite(source, "extended", "second").tests) == ["long[2]", "slow"]
+
+
+@pytest.mark.slow
+def test_only_a_strict_run_fails_on_a_skip_that_is_not_listed(run_suite, monkeypatch, capsys):
+    source = """
+@pytest.mark.parametrize("tool", ["hammer", "saw"])
+def test_listed(tool): pytest.skip(f"needs a {tool}")
+@pytest.mark.skipif(True, reason="needs a hammer")
+def test_other(): ...
+"""
+    allowed = allowed_skips.AllowedSkip(("test_it.py::test_listed",), "needs a hammer", "too heavy")
+    monkeypatch.setattr(allowed_skips, "ALLOWED", [allowed])
+    assert run_suite(source).ok
+    outcome = run_suite(source, directory="strict", options=("-n", "1"), strict_skips=True)
+    assert (outcome.ok, names(outcome.forbidden_skips)) == (False, ["listed[saw]", "other"])
+    run.report([outcome])
+    assert "allowed_skips.py\n[1] test_it.py: needs a saw" in capsys.readouterr().out
+
+
+@pytest.mark.slow
+def test_a_skipped_module_fails_a_strict_run(run_suite):
+    outcome = run_suite("pytest.importorskip('absent')", strict_skips=True)
+    assert not outcome.ok
+    assert "absent" in outcome.forbidden_skips[0].skip_message
+
+
+@pytest.mark.slow
+def test_a_skipped_long_test_stays_due_and_displaces_no_other(run_suite):
+    source = """
+@pytest.mark.long(seconds=7)
+@pytest.mark.parametrize("number", [1, 2, 3])
+def test_long(number):
+    if first_time(): pytest.skip()
+"""
+    batches = [names(run_suite(source, "extended", directory).tests) for directory in "abc"]
+    assert batches == [["long[1]"], ["long[1]", "long[2]"], ["long[3]"]]
+
+
+def test_the_tests_with_allowed_skips_exist():
+    paths = [run.ROOT / "tests" / test.partition("::")[0] for each in allowed_skips.ALLOWED for test in each.tests]
+    assert [path for path in paths if not path.exists()] == []
 
 
 def test_a_full_run_is_resumed_only_on_unchanged_code(tmp_path, monkeypatch):
