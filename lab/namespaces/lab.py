@@ -267,6 +267,10 @@ class Lab:
             shutil.copy(source, path)
             path.chmod(0o755)
 
+    def slow_down_agents(self, seconds: float) -> None:
+        """Make each start and stop of a `Logged` resource take this long."""
+        (self.directory / "action-seconds").write_text(f"{seconds}\n")
+
     def shared_disk(self, size_mb: int = 32, content: str = "") -> str:
         """Create an ext4 loop device that all nodes can access, and return its path. `content` becomes its index.html.
 
