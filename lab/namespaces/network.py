@@ -41,23 +41,20 @@ class Bridge:
         """Return a second, independent network in the same namespace."""
         return Bridge(self._holder_pid, create=create, bridge="switch1")
 
+    def add_port(self, port: str, node_pid: int, interface: str, address: str) -> None:
+        """Create an unconfigured `interface` in the namespace of `node_pid`. `address` determines its MAC address."""
+        peer = {"ifname": interface, "net_ns_fd": f"/proc/{node_pid}/ns/net", "address": hardware_address(address)}
+        with self._busy:
+            self._netlink.link("add", ifname=port, kind="veth", peer=peer)
+            index = self._netlink.link_lookup(ifname=port)[0]
+            self._netlink.link("set", index=index, master=self._bridge, state="up")
+
     def connect(self, port: str, node_pid: int, interface: str, address: str, prefix: int) -> None:
         """Connect a node by creating and configuring `interface` in the network namespace of `node_pid`."""
         node: Any = NetNS(f"/proc/{node_pid}/ns/net")
         self._busy.acquire()
         try:
-            self._netlink.link(
-                "add",
-                ifname=port,
-                kind="veth",
-                peer={
-                    "ifname": interface,
-                    "net_ns_fd": f"/proc/{node_pid}/ns/net",
-                    "address": hardware_address(address),
-                },
-            )
-            index = self._netlink.link_lookup(ifname=port)[0]
-            self._netlink.link("set", index=index, master=self._bridge, state="up")
+            self.add_port(port, node_pid, interface, address)
             loopback = node.link_lookup(ifname="lo")[0]
             node.link("set", index=loopback, state="up")
             broadcast = str(ip_interface(f"{address}/{prefix}").network.broadcast_address)

@@ -66,7 +66,7 @@ class Node:
         self._holder: subprocess.Popen[bytes] | None = None
         self._lifeline: Lifeline | None = None
         self._pid = 0
-        self._power = threading.RLock()
+        self.power_lock = threading.RLock()
         """Serialises power changes, which both the test and the power switch's threads make."""
 
     @property
@@ -98,7 +98,7 @@ class Node:
 
     def boot(self) -> None:
         """Create the node's namespaces, mounts and network, without starting any daemon. Raises LabError."""
-        with self._power:
+        with self.power_lock:
             if self.is_on:
                 raise LabError(f"{self.name} is already on")
             self._boot()
@@ -115,7 +115,15 @@ class Node:
         children = Path(f"/proc/{holder.pid}/task/{holder.pid}/children").read_text().split()
         self._pid = int(children[-1])
         self._holder = holder  # Other threads now see the node as powered on.
+        self._connect()
+
+    def _connect(self) -> None:
         self._switch.connect(self._port, self._pid, INTERFACE, self.address, PREFIX)
+
+    @property
+    def _ports(self) -> dict[str, str]:
+        """The switch port of each interface."""
+        return {INTERFACE: self._port}
 
     def _unshare(self, plan: Path) -> "subprocess.Popen[bytes]":
         readable, writable = os.pipe()
@@ -167,12 +175,12 @@ class Node:
 
     def kill(self) -> None:
         """Cut the node's power: take its link down, kill all its processes, and discard its mounts and addresses."""
-        with self._power:
+        with self.power_lock:
             if self.is_on:
                 self._cut_power()
 
     def _cut_power(self) -> None:
-        self._switch.set_port(self._port, up=False)
+        self.unplug()
         with contextlib.suppress(ProcessLookupError):  # The node may have died since the caller checked.
             os.kill(self._pid, signal.SIGKILL)
         if self._holder is not None:
@@ -183,7 +191,8 @@ class Node:
         """Release the pipe and switch port of a node that is off."""
         if self._lifeline is not None:
             self._lifeline.cut()
-        self._switch.remove_port(self._port)
+        for port in self._ports.values():
+            self._switch.remove_port(port)
         self._holder = None
         self._pid = 0
 
@@ -193,12 +202,14 @@ class Node:
         self.boot()
 
     def unplug(self) -> None:
-        """Pull the network cable."""
-        self._switch.set_port(self._port, up=False)
+        """Pull the network cables."""
+        for port in self._ports.values():
+            self._switch.set_port(port, up=False)
 
     def plug(self) -> None:
-        """Put the network cable back."""
-        self._switch.set_port(self._port, up=True)
+        """Put the network cables back."""
+        for port in self._ports.values():
+            self._switch.set_port(port, up=True)
 
     def processes(self) -> Iterator[tuple[int, list[str]]]:
         """Yield the host pid and command line of each of the node's processes except init."""

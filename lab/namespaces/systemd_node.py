@@ -19,7 +19,7 @@ from lab.namespaces.node import COMMANDS, HANGS_S, UMASK, LabError, Node
 ROOT = Path(__file__).parents[2]
 SYSTEMD = Path("/lib/systemd/systemd")
 BUS = Path("/lib/systemd/system/dbus.socket")
-_ENABLED_BY_PACKAGES = Path("/var/lib/systemd/deb-systemd-helper-enabled")
+_ENABLED_BY_PACKAGES = Path("var/lib/systemd/deb-systemd-helper-enabled")
 """Debian's record of the links that packages created under /etc/systemd/system, including links removed since."""
 PATH = f"{COMMANDS}:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -37,15 +37,16 @@ exec 3<&-
 exec unshare --fork --kill-child --pid --mount --uts --ipc --net --cgroup sh -ec '
 mount --make-rprivate /
 R=$(mktemp -d); mount -t tmpfs -o mode=755 tmpfs "$R"
-for d in /*; do
+for source in "$IMAGE"/*; do
+    d=/${source##*/}
     case $d in
     /etc | /usr | /var)
         mkdir -p "$R$d" "$OWN$d" "$OWN/../work$d"
-        mount -t overlay overlay -o "lowerdir=$d,upperdir=$OWN$d,workdir=$OWN/../work$d" "$R$d" ;;
+        mount -t overlay overlay -o "lowerdir=$source,upperdir=$OWN$d,workdir=$OWN/../work$d" "$R$d" ;;
     /root | /opt | /srv | /mnt) mkdir -p "$R$d" "$OWN$d"; mount --bind "$OWN$d" "$R$d" ;;
     /proc | /sys | /run | /tmp | /dev) mkdir "$R$d" ;;
-    *)  if [ -L "$d" ]; then cp -P "$d" "$R$d"
-        elif [ -d "$d" ]; then mkdir "$R$d"; mount --rbind "$d" "$R$d"; mount -o remount,bind,ro "$R$d"
+    *)  if [ -L "$source" ]; then cp -P "$source" "$R$d"
+        elif [ -d "$source" ]; then mkdir "$R$d"; mount --rbind "$source" "$R$d"; mount -o remount,bind,ro "$R$d"
         fi ;;
     esac
 done
@@ -63,9 +64,9 @@ mount -t cgroup2 cgroup2 "$R/sys/fs/cgroup"
 mkdir "$R/lab"; mount --bind "$LAB" "$R/lab"
 mount --bind "$OWN/../units" "$R/etc/systemd/system"
 : >"$R/etc/machine-id"; hostname "$NAME"
-echo ready >&4; exec 4>&-
 cd "$R"; mkdir -p old; pivot_root . old; umount -l /old
-until grep -q up /sys/class/net/eth0/operstate 2>/dev/null; do sleep 0.01; done  # wait for the network
+echo ready >&4; exec 4>&-
+until [ -e /run/lab-connected ]; do sleep 0.01; done
 exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --system --unit=multi-user.target
 '
 """
@@ -105,6 +106,11 @@ class SystemdNode(Node):
     Call `install_units` before its first boot.
     """
 
+    @classmethod
+    def image(cls) -> Path:
+        """Return the root filesystem that the node overlays. Override this to run another distribution."""
+        return Path("/")
+
     def install_units(self, units: Mapping[str, str | None]) -> None:
         """Write `units` under /etc/systemd/system, together with the default units that start heartbeat.service.
 
@@ -127,17 +133,18 @@ class SystemdNode(Node):
 
     def enable_as_packaged(self, package: str) -> None:
         """Enable the units that installing a Debian package would enable. Call this before the first boot."""
-        for file in map(Path, Path(f"/var/lib/dpkg/info/{package}.list").read_text(encoding="utf-8").splitlines()):
-            links = _ENABLED_BY_PACKAGES / f"{file.name}.dsh-also"
+        image = self.image()
+        for file in map(Path, (image / f"var/lib/dpkg/info/{package}.list").read_text(encoding="utf-8").splitlines()):
+            links = image / _ENABLED_BY_PACKAGES / f"{file.name}.dsh-also"
             if not (file.parent.match("lib/systemd/system") and links.exists()):
                 continue
             for line in links.read_text(encoding="utf-8").split():
                 name = Path(line).relative_to("/etc/systemd/system")
                 link = self.directory / "units" / name
-                if (_ENABLED_BY_PACKAGES / name).exists() and not link.is_symlink():
+                if (image / _ENABLED_BY_PACKAGES / name).exists() and not link.is_symlink():
                     link.parent.mkdir(parents=True, exist_ok=True)
                     also = file.with_name(name.name)  # A unit listed in Also= has its own file, but an alias does not.
-                    link.symlink_to(also if also.exists() else file)
+                    link.symlink_to(also if (image / also.relative_to("/")).exists() else file)
 
     def file(self, path: str) -> Path:
         """Return the host path of one of the node's files."""
@@ -158,7 +165,7 @@ class SystemdNode(Node):
 
     def kill(self) -> None:
         """Cut the node's power, or clean up if it has already shut itself down."""
-        with self._power:
+        with self.power_lock:
             if self.is_on:
                 self._cut_power()
             elif self._holder is not None:
@@ -185,6 +192,7 @@ class SystemdNode(Node):
         if self._holder is not None:
             self._clear()
         super()._boot()
+        Path(f"/proc/{self._pid}/root/run/lab-connected").touch()
 
     def _clear(self) -> None:
         super()._clear()
@@ -201,6 +209,7 @@ class SystemdNode(Node):
         environment = {
             "PATH": os.environ["PATH"],
             "CGROUP": str(self._cgroup),
+            "IMAGE": str(self.image()).rstrip("/"),
             "LAB": str(self.directory.parent),
             "OWN": str(self.directory / "own"),
             "CHECKOUT": str(ROOT),

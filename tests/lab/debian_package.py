@@ -32,13 +32,13 @@ PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
 @cache
 def current() -> Path:
     """Return the Debian package of this checkout."""
-    return kept(_digest(), _build_checkout)
+    return kept(source_digest(), _build_checkout)
 
 
 @cache
 def as_rpm() -> Path:
     """Return the RPM of this checkout."""
-    return kept(f"{_digest()}-rpm", lambda directory: _build_checkout(directory, "--rpm"))
+    return kept(f"{source_digest()}-rpm", lambda directory: _build_checkout(directory, "--rpm"))
 
 
 @cache
@@ -73,7 +73,7 @@ def of_release(commit: str = RELEASED) -> Path:
 def following() -> Path:
     """Return this checkout's package relabelled as a later version, to test upgrades from the current code."""
     package = current()
-    return kept(f"{_digest()}-following", lambda directory: _repack(package, directory))
+    return kept(f"{source_digest()}-following", lambda directory: _repack(package, directory))
 
 
 def _repack(package: Path, directory: Path) -> None:
@@ -136,6 +136,14 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
         return next((KEPT / name).iterdir())
 
 
+def mirror() -> str:
+    """Return the Debian mirror in the host's apt sources, or an empty string if there is none."""
+    if shutil.which("apt-get") is None:
+        return ""
+    command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian", "Component: main"]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.partition("\n")[0]
+
+
 def fetch(directory: Path, *names: str, backports: bool = False) -> None:
     """Download Debian packages and their missing dependencies into a new directory. Skip the test on failure."""
     with tempfile.TemporaryDirectory() as work:
@@ -143,10 +151,9 @@ def fetch(directory: Path, *names: str, backports: bool = False) -> None:
         commands = []
         if backports:
             release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-            ask = ["apt-get", "indextargets", "--format", "$(REPO_URI)", f"Release: {release}", "Component: main"]
-            mirror = subprocess.run(ask, capture_output=True, text=True, check=True).stdout.partition("\n")[0]
             sources, lists = Path(tempfile.mkdtemp(dir=work)), tempfile.mkdtemp(dir=work)
-            (sources / "both.list").write_text(f"deb {mirror} {release} main\ndeb {mirror} {release}-backports main\n")
+            suites = (release, f"{release}-backports")
+            (sources / "both.list").write_text("".join(f"deb {mirror()} {suite} main\n" for suite in suites))
             apt += ["-o", f"Dir::Etc::SourceParts={sources}", "-o", f"Dir::State::Lists={lists}"]
             commands.append([*apt, "update"])
             apt += ["--target-release", f"{release}-backports"]
@@ -160,7 +167,7 @@ def fetch(directory: Path, *names: str, backports: bool = False) -> None:
             shutil.move(package, directory)
 
 
-def _digest() -> str:
+def source_digest() -> str:
     """Return a hash of the package's source files and of the names and versions of its dependencies."""
     installed = Path(sysconfig.get_path("purelib"))
     digest = hashlib.sha256(" ".join([sys.version, *sorted(p.name for p in installed.glob("*.dist-info"))]).encode())

@@ -18,7 +18,7 @@ from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S
 from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
 from lab.outage import Recording
-from tests.lab import debian_package
+from tests.lab import debian_13, debian_package
 from tests.manual import Block
 from tests.run import ROOT
 
@@ -107,11 +107,20 @@ class Site:
         self.do("ssh-keygen -q -t rsa -b 2048 -N '' -f /lab/id_rsa")
         self.everywhere(_SSH)
 
-    def install(self, names: Iterable[str] = (), package: Path | None = None) -> None:
-        """Install the Pacekeeper package, and the tests' Python if the distribution has another version."""
+    def prepare_package(self, names: Iterable[str] = (), package: Path | None = None) -> str:
+        """Return the nodes' path of `package`, which defaults to this checkout's package for their distribution.
+
+        If the package needs the tests' Python and the distribution has another version, install that Python.
+        """
+        if isinstance(self[self.names[0]], debian_13.Debian13Node):
+            return self.bring(package or debian_13.package())
         if not debian_package.PYTHON.exists():
             self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(debian_package.interpreter())}", names)
-        self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(package or debian_package.current())}", names)
+        return self.bring(package or debian_package.current())
+
+    def install(self, names: Iterable[str] = (), package: Path | None = None) -> None:
+        """Install the Pacekeeper package."""
+        self.everywhere(f"dpkg --force-unsafe-io --install {self.prepare_package(names, package)}", names)
 
     def form(self, names: Sequence[str] = (), *, fencing: bool = True, engine: str = "") -> None:
         """Create a cluster with `init` and `join`. With `fencing`, also configure the fence device `power`."""
@@ -256,17 +265,23 @@ def join_line(said: str) -> str:
 
 @contextmanager
 def machines(
-    count: int = 2, *, packages: Sequence[str] = (), units: Mapping[str, str | None] | None = None
+    count: int = 2,
+    *,
+    packages: Sequence[str] = (),
+    units: Mapping[str, str | None] | None = None,
+    kind: type[SystemdNode] = SystemdNode,
 ) -> Iterator[Site]:
     """Yield booted machines without Pacekeeper, or skip the test if a prerequisite is missing.
 
-    The machines have all of the host's packages, but only the units of `packages` are enabled. `units` holds additional
+    The machines have all of their image's packages, but only the units of `packages` are enabled. `units` holds more
     files for /etc/systemd/system. On exit, assert that no `ocf:lab:Logged` resource was active on two nodes at once.
     """
-    missing = [name for name in ("dpkg", *packages) if not Path(f"/var/lib/dpkg/info/{name}.list").exists()]
-    if reason := f"needs Debian's {', '.join(missing)}" if missing else unavailable():
+    if reason := unavailable():
         pytest.skip(reason)
-    with Lab.create([f"node{number}" for number in range(1, count + 1)], SystemdNode) as lab:
+    installed = kind.image() / "var/lib/dpkg/info"
+    if missing := [name for name in ("dpkg", *packages) if not (installed / f"{name}.list").exists()]:
+        pytest.skip(f"needs Debian's {', '.join(missing)}")
+    with Lab.create([f"node{number}" for number in range(1, count + 1)], kind) as lab:
         site = Site(lab, packages, units or {})
         site.boot()
         yield site

@@ -1,17 +1,23 @@
-"""The path of every new user, with default settings: install the package, init, join, lose a node. Always runs."""
+"""The path of every new user, with default settings: install the package, init, join, lose a node."""
 
 import pytest
 
 from lab.namespaces.journal import read, starts
+from lab.namespaces.systemd_node import SystemdNode
+from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import join_line, machines
 
 pytestmark = pytest.mark.lab
 
+LONG = pytest.mark.long(seconds=200, watches=("packages/", "host/install/", "tests/lab/debian_13.py"))
 
-def test_a_freshly_installed_cluster_fences_a_lost_node_and_fails_over():
-    with machines(2) as site:
+
+@pytest.mark.parametrize("kind", [SystemdNode, pytest.param(Debian13Node, marks=LONG)], ids=["host", "debian-13"])
+def test_a_freshly_installed_cluster_fences_a_lost_node_and_fails_over(kind):
+    with machines(2, kind=kind) as site:
         site.install()
-        invitation = join_line(site.do("pacekeeper crm cluster init -y", "node1"))
+        links = "-i eth0 -i eth1" if kind is Debian13Node else ""
+        invitation = join_line(site.do(f"pacekeeper crm cluster init -y {links}", "node1"))
         site.do(f"pacekeeper {invitation} -y", "node2")
         site.wait_online()
         site.configure(

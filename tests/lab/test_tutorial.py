@@ -1,10 +1,11 @@
 """Pastes the tutorial into terminals on fresh systemd nodes with default settings, and compares the output.
 
-Only the join token is replaced in the commands. The environment differs from a reader's in these ways:
+The join token is replaced in the commands. The environment differs from a reader's in these ways:
 
 - The BMCs are OpenIPMI's simulator. It ignores cipher suite queries, so a wrapper gives ipmitool a fixed suite.
 - The lab's kernel may lack NFS, so a mock `mount.nfs` mounts a shared directory under the export's name.
-- Debian's packages are already installed, so apt only installs Pacekeeper.
+- Debian's packages are already installed, so apt only installs Pacekeeper, without asking.
+- Debian 13 nodes install only the IPMI fence agent, because `fence-agents` depends on the clouds' large libraries.
 - A lab node boots faster than fencing finishes, so the test holds node1's boot until the failover is complete.
 """
 
@@ -14,7 +15,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import debian_package, power_devices
+from lab.namespaces.systemd_node import SystemdNode
+from tests.lab import power_devices
+from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import Site, join_line, machines
 from tests.manual import Block, block, blocks
 
@@ -22,7 +25,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 NODES, RACK = ("node1", "node2"), "node3"
 BMCS = {"node1": "172.16.20.101", "node2": "172.16.20.102"}
-PACKAGES = ("apache2", "curl", "nfs-common", "fence-agents", "ipmitool", "openipmi")
+PACKAGES = ("apache2", "curl", "nfs-common", "ipmitool", "openipmi")
+FENCE_AGENTS = {SystemdNode: "fence-agents", Debian13Node: "fence-agents-ipmilan"}
 MOUNT_NFS = """\
 #!/bin/sh -e
 test "$1" = 172.16.20.33:/srv/www
@@ -41,15 +45,20 @@ SLOW_BOOT = {
 }
 OFFLINE_APT = """\
 APT::Install-Recommends "0";
-Dir::Etc { SourceList "/dev/null"; SourceParts "/nonexistent"; };
+APT::Get::Assume-Yes "1";
 DPkg::Options { "--force-unsafe-io"; };
 """
+WATCHES = ("docs/user/tutorial.md", "packages/", "host/joining/")
+KINDS = [
+    pytest.param(SystemdNode, id="host", marks=pytest.mark.long(seconds=120, watches=WATCHES)),
+    pytest.param(Debian13Node, id="debian-13", marks=pytest.mark.long(seconds=260, watches=WATCHES)),
+]
 
 
-@pytest.fixture
-def site() -> Iterator[Site]:
+@pytest.fixture(params=KINDS)
+def site(request: pytest.FixtureRequest) -> Iterator[Site]:
     """The tutorial's prerequisites. A third machine runs the BMCs."""
-    with machines(3, packages=PACKAGES, units=SLOW_BOOT) as site:
+    with machines(3, packages=(*PACKAGES, FENCE_AGENTS[request.param]), units=SLOW_BOOT, kind=request.param) as site:
         site.bring(Path(power_devices.__file__))
         site.do("install /dev/stdin /usr/local/bin/power_devices", RACK, stdin=POWER_DEVICES)
         site.do("cat >controller", RACK, stdin=power_devices.CONTROLLER)
@@ -59,10 +68,8 @@ def site() -> Iterator[Site]:
             site.do(f"systemd-run ipmi_sim -n -c /root/{node} -f /root/controller -s /run", RACK)
             site.do("cd /usr/bin; mv ipmitool ipmitool.real; install /dev/stdin ipmitool", node, stdin=IPMITOOL)
             site.do("install /dev/stdin /sbin/mount.nfs", node, stdin=MOUNT_NFS)
-            site.do("cat >/etc/apt/apt.conf.d/99lab", node, stdin=OFFLINE_APT)
-        if not debian_package.PYTHON.exists():
-            site.everywhere(f"dpkg --install {site.bring(debian_package.interpreter())}", NODES)
-        site.everywhere(f"dpkg --remove crmsh; cp {site.bring(debian_package.current())} /root", NODES)
+            site.do("cd /etc/apt; rm -f sources.list sources.list.d/*; cat >apt.conf.d/99lab", node, stdin=OFFLINE_APT)
+        site.everywhere(f"dpkg --remove crmsh; cp {site.prepare_package(NODES)} /root", NODES)
         yield site
 
 
@@ -78,8 +85,8 @@ def matches(output: str, expected: str) -> bool:
     return re.fullmatch(pattern, " ".join(re.sub(r"\x1b\[[\d;]*m", "", output).split())) is not None
 
 
-def run_in_terminal(site: Site, commands: Block, node: str, answers: tuple[str, ...] = ()) -> str:
-    return site.typed(f"set -e; cd /root; export no_proxy='*'\n{commands.text}", node, answers)
+def run_in_terminal(site: Site, commands: Block, node: str) -> str:
+    return site.typed(f"set -e; cd /root; export no_proxy='*'\n{commands.text}", node, answers=())
 
 
 def paste(site: Site, commands: Block, node: str = "node2") -> str:
@@ -93,12 +100,15 @@ def paste_until_output_matches(site: Site, commands: Block) -> None:
     site.wait(f"the output is:\n{expected}", lambda: matches(run_in_terminal(site, commands, "node2"), expected))
 
 
-@pytest.mark.long(seconds=120, watches=("docs/user/tutorial.md", "packages/", "host/joining/"))
 def test_the_web_service_fails_over_and_back_with_the_output_shown(site: Site) -> None:
     for node in NODES:
-        run_in_terminal(site, block("tutorial.md", "On both nodes, install Pacekeeper"), node, ("y",))
+        install = block("tutorial.md", "On both nodes, install Pacekeeper")
+        run_in_terminal(site, install.replacing({"fence-agents": FENCE_AGENTS[type(site[node])]}), node)
         paste(site, block("tutorial.md", "disable its systemd unit"), node)
-    token = join_line(paste(site, block("tutorial.md", "On node1, create a cluster"), "node1")).split()[-1]
+    init = block("tutorial.md", "On node1, create a cluster")
+    if isinstance(site["node1"], Debian13Node):
+        init = init.replacing({"shop": "shop -i eth0"})  # as the tutorial advises for several networks
+    token = join_line(paste(site, init, "node1")).split()[-1]
     paste(
         site,
         block("tutorial.md", "On node2, run").replacing(
