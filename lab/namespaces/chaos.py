@@ -12,6 +12,7 @@ from collections.abc import Callable
 
 from lab.namespaces.fault_scheduling import GONE, Agenda, weighted
 from lab.namespaces.lab import Lab, boottime
+from lab.namespaces.machine_faults import DISK_FAULTS, LINK_FAULTS, MACHINE_FAULTS, MachineFaults
 from lab.namespaces.node import LabError, Node
 
 DAEMONS = ("crmd", "lrmd", "pengine")
@@ -19,6 +20,8 @@ STOP_S_MAX = 60.0
 """How long `heartbeat stop` may take after all faults are repaired."""
 
 WRITE_S_MAX = 60.0
+AGENT_S = 2.0
+"""The duration of each start and stop."""
 
 FAULTS: tuple[tuple[str, int], ...] = (
     ("cut_power", 3),
@@ -39,12 +42,13 @@ FAULTS: tuple[tuple[str, int], ...] = (
     ("write_configuration", 6),
     ("kill_resource", 3),
     ("break_agent", 2),
+    *((kind, 2) for kind in (*LINK_FAULTS, *DISK_FAULTS)),
 )
 """The kinds of fault and their relative frequencies."""
 
 UNSAFE_WITHOUT_FENCING = frozenset(
     {"pause_node", "pause_daemon", "cut_one_way", "cut_both_ways", "isolate", "lose_packets", "kill_heartbeat"}
-)
+).union(LINK_FAULTS)
 """The faults that are expected to cause split brain if fencing is disabled."""
 
 
@@ -52,7 +56,9 @@ class Chaos:
     """Injects random faults into a lab's nodes and keeps a history of them for debugging."""
 
     def __init__(self, lab: Lab, rng: random.Random, resources: tuple[str, ...], *, fencing: bool) -> None:
-        """`resources` lists the ids of the resources that use the lab's `Logged` agent."""
+        """Prepare a lab whose nodes have booted but not started. `resources` lists the `Logged` resources."""
+        lab.slow_down_agents(AGENT_S)
+        self.machines = MachineFaults(lab, lab.nodes)
         self._lab = lab
         self._rng = rng
         self._resources = resources
@@ -70,15 +76,22 @@ class Chaos:
         done = 0
         while done < faults:
             kind = weighted(self._rng, FAULTS)
-            act: Callable[[], str] = getattr(self, f"_{kind}")
             if not self._fencing and kind in UNSAFE_WITHOUT_FENCING:
                 continue
             with contextlib.suppress(*GONE):
-                if what := act():
-                    self._note(f"{kind} {what}")
-                    done += 1
+                done += self.inject(kind)
             if self._rng.random() < 0.7:
                 self._later.wait(self._rng.uniform(0.05, 2.0))
+
+    def inject(self, kind: str) -> bool:
+        """Inject one of `FAULTS` or `MACHINE_FAULTS`, and return whether it found a target."""
+        if what := self._machine_fault(kind) if kind in MACHINE_FAULTS else getattr(self, f"_{kind}")():
+            self._note(f"{kind} {what}")
+        return bool(what)
+
+    def wait_for_repairs(self) -> None:
+        """Let each temporary fault last for its whole duration."""
+        self._later.wait_for_all()
 
     def repair_all(self) -> None:
         """Repair all faults, wait for pending commands, and start every node that is down.
@@ -112,8 +125,7 @@ class Chaos:
         """Boot and start a node, retrying because a pending fencing operation may power it off again."""
         for _ in range(5):
             try:
-                if not node.is_on:
-                    node.boot()
+                node.ensure_on()
                 node.start()
                 return
             except LabError as error:
@@ -177,9 +189,20 @@ class Chaos:
         if not nodes:
             return ""
         node = self._rng.choice(nodes)
-        if not node.is_on:
-            node.boot()
+        self._start(node)
+        return node.name
+
+    def _start(self, node: Node) -> None:
+        node.ensure_on()
         self._commands.append((f"heartbeat start on {node.name}", node.spawn(["heartbeat", "start"])))
+
+    def _machine_fault(self, kind: str) -> str:
+        node = self._choose()
+        if node is None or not (repair := self.machines.inject(kind, node)):
+            return ""
+        self._after(self._rng.uniform(3.0, 12.0), f"{kind} of {node.name} has ended", repair)
+        if not node.daemon_pids("heartbeat"):
+            self._start(node)
         return node.name
 
     def _stop_node(self) -> str:

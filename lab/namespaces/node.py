@@ -9,7 +9,7 @@ import sys
 import sysconfig
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO
 
@@ -61,6 +61,8 @@ class Node:
         self.extra_directories: tuple[str, ...] = ()
         self.commands = COMMANDS
         """The first directory on the node's PATH. Change it to run another version of Pacekeeper."""
+        self.after_boot: list[Callable[[], None]] = []
+        """Steps that complete each boot, including a boot by the fence device."""
         self._switch = switch
         self._port = port
         self._holder: subprocess.Popen[bytes] | None = None
@@ -102,6 +104,14 @@ class Node:
             if self.is_on:
                 raise LabError(f"{self.name} is already on")
             self._boot()
+            for step in self.after_boot:
+                step()
+
+    def ensure_on(self) -> None:
+        """Boot the node if it is off. If another thread is booting it, wait until that boot is complete."""
+        with self.power_lock:
+            if not self.is_on:
+                self.boot()
 
     def _boot(self) -> None:
         self.directory.mkdir(parents=True, exist_ok=True)
@@ -245,7 +255,8 @@ class Node:
 
     def pause(self, daemon: str | None = None) -> None:
         """Send SIGSTOP to one daemon, or to all processes on the node."""
-        self._signal(signal.SIGSTOP, daemon)
+        with self.power_lock:  # Pausing a step of `after_boot` would block all power changes.
+            self._signal(signal.SIGSTOP, daemon)
 
     def resume(self, daemon: str | None = None) -> None:
         """Undo `pause`."""

@@ -10,6 +10,7 @@ from pathlib import Path
 from heartbeat.messages import Engine
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
+from lab.namespaces.machine_faults import MachineFaults
 from lab.namespaces.node import LabError, Node
 from lab.soak.client import read_acknowledged
 from lab.soak.report import Writes
@@ -21,6 +22,8 @@ AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/pgsql")
 MARKERS = ("marker", "other", "third")
 """The resources whose agent writes the lab's journal. The first is in the database's group."""
 
+MARKER_S = 2.0
+"""The duration of each start and stop of a marker."""
 LOOK_S = 0.05
 START_S = 90.0
 KEYS = "auth 1\n1 sha256 a-secret-of-the-lab\n"
@@ -55,7 +58,7 @@ primitive ip IPaddr2 params ip={address} cidr_netmask=16 nic=eth0 \\
     op monitor interval=3s timeout=10s op start interval=0 timeout=10s op stop interval=0 timeout=10s
 """
 MARKER = """primitive {name} ocf:lab:Logged params lab={lab} op monitor interval=2s timeout=5s \\
-    op start interval=0 timeout=10s op stop interval=0 timeout=6s
+    op start interval=0 timeout=10s op stop interval=0 timeout=8s
 """
 
 
@@ -105,6 +108,8 @@ class Site:
         device = lab.shared_disk(256)
         lab.boot()
         lab.client.boot()
+        lab.slow_down_agents(MARKER_S)
+        self.machines = MachineFaults(lab, self.members)
         self._make_database(lab["node1"], device)
         self._start()
         text = self._configuration()
@@ -163,8 +168,7 @@ class Site:
                     continue
                 if self._closing.wait(self.boot_s):
                     return
-                if not node.is_on:
-                    node.boot()
+                node.ensure_on()
                 if node.name not in self.kept_down:
                     self._start_software(node)
 

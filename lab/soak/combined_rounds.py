@@ -5,12 +5,13 @@ import random
 from dataclasses import replace
 
 from lab.namespaces.fault_scheduling import GONE, weighted
+from lab.namespaces.machine_faults import MACHINE_FAULTS
 from lab.namespaces.node import Node
 from lab.namespaces.remote_nodes import DAEMON
 from lab.soak.combined import BUNDLE, GUEST, REMOTE, CombinedSite
 from lab.soak.rounds import ASKS_S, Round, RoundRunner, SoakFault
 
-MEMBERS_ONLY = ("restart", "by_hand")
+MEMBERS_ONLY = ("restart", "by_hand", *MACHINE_FAULTS)
 
 
 class CombinedRoundRunner(RoundRunner):

@@ -8,7 +8,9 @@ import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from heartbeat.messages import Engine
 from lab.namespaces.fault_scheduling import GONE, Agenda, weighted
+from lab.namespaces.machine_faults import COPY_FAULTS, MACHINE_FAULTS
 from lab.namespaces.node import LabError, Node
 from lab.soak.cluster import MARKERS, SERVICE, Site
 
@@ -23,6 +25,7 @@ FAULTS = (
     ("database", 2),
     ("restart", 2),
     ("by_hand", 3),
+    *((kind, 1) for kind in MACHINE_FAULTS),
 )
 DEVICES = (("quick", 5), ("slow", 3), ("late", 2))
 DAEMONS = ("crmd", "lrmd", "pengine", "heartbeat")
@@ -74,16 +77,26 @@ def describe(fault: SoakFault) -> str:
         "database": "the database is killed",
         "restart": f"heartbeat stop on {where}",
         "by_hand": f"heartbeat stop on {where}, and a service is started there by hand",
+        "late_interface": f"{where} reboots, and its interface appears {seconds} late",
+        "recreated_interface": f"the interface of {where} is recreated",
+        "bridged_address": f"the address of {where} moves to a bridge for {seconds}",
+        "full_disk": f"the state disk of {where} is full for {seconds}",
+        "read_only_disk": f"the state disk of {where} is read-only for {seconds}",
+        "stalled_disk": f"the state disk of {where} stalls for {seconds}",
+        "restored_snapshot": f"{where} is rolled back to a snapshot",
+        "booted_clone": f"a clone of {where} boots",
     }[fault.kind]
 
 
-def draw(seed: int, number: int) -> Round:
+def draw(seed: int, number: int, engine: Engine = "heartbeat") -> Round:
     """Return the faults and delays of a round."""
     rng = random.Random(f"{seed}, round {number}")
     device = weighted(rng, DEVICES)
+    # Corosync does not start on a clone, which has another address.
+    kinds = tuple(each for each in FAULTS if each[0] != "booted_clone" or engine != "corosync")
     faults = tuple(
         SoakFault(
-            kind=weighted(rng, FAULTS),
+            kind=weighted(rng, kinds),
             on_active=rng.random() < 0.7,
             after_s=rng.uniform(0, APART_S),
             lasts_s=rng.uniform(0.3, 8.0) if rng.random() < 0.8 else rng.uniform(8.0, 15.0),
@@ -91,6 +104,7 @@ def draw(seed: int, number: int) -> Round:
         )
         for _ in range(rng.choice((1, 1, 2)))
     )
+    faults = next(((fault,) for fault in faults if fault.kind in COPY_FAULTS), faults)
     device_s = 0.0 if device == "quick" else rng.uniform(3, 12)
     return Round(number, device, device_s, rng.choice((1.0, 2.0, 4.0, 10.0)), faults)
 
@@ -116,7 +130,7 @@ class RoundRunner:
         for fault in self._round.faults:
             self._undo.wait(fault.after_s)
             with contextlib.suppress(*GONE):
-                act: Callable[[SoakFault, Node, Node], None] = getattr(self, f"_{fault.kind}")
+                act = self._machine_fault if fault.kind in MACHINE_FAULTS else getattr(self, f"_{fault.kind}")
                 act(fault, *self._nodes(fault))
         self._undo.wait_for_all()
         for command in self._commands:
@@ -144,6 +158,10 @@ class RoundRunner:
         return others[0], self._lab[active]
 
     # Fault kinds
+
+    def _machine_fault(self, fault: SoakFault, node: Node, _other: Node) -> None:
+        if repair := self._site.machines.inject(fault.kind, node):
+            self._later(fault, repair)
 
     def _power(self, _fault: SoakFault, node: Node, _other: Node) -> None:
         self._lab.power_cut(node.name)

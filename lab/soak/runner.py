@@ -42,13 +42,15 @@ class Soak:
 
     def run(self, minutes: float) -> None:
         """Run rounds for the given time, or until the cluster fails to recover."""
-        end = boottime() + minutes * 60
         try:
             self._await_rest()
+            self._site.machines.take_snapshots()
+            end = boottime() + minutes * 60
             while boottime() < end:
-                self._round(draw(self.result.seed, len(self.result.rounds) + 1))
+                self._round(draw(self.result.seed, len(self.result.rounds) + 1, self._site.lab.engine))
         except (LabError, NotSettled) as error:
             self.result.unrest = str(error)
+        self._site.machines.export_state()
         self.result.minutes = (boottime() - self._begun) / 60
         self.result.rows = len(self._site.rows())
         self.result.writes = self._site.writes()

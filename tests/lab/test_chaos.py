@@ -7,18 +7,22 @@ import os
 import random
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 import pytest
 
 from lab.namespaces.chaos import Chaos
+from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import Lab
+from lab.namespaces.machine_faults import COPY_FAULTS, MACHINE_FAULTS
 from lab.namespaces.node import HANGS_S, LabError
 from lab.namespaces.recovery_checks import NotSettled, RecoveryChecker
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 
 pytestmark = pytest.mark.lab
-LONG = pytest.mark.long(seconds=35, watches=("crmd/dc/", "crmd/member/", "heartbeat/", "stonith/"))
+LONG = pytest.mark.long(seconds=50, watches=("crmd/dc/", "crmd/member/", "heartbeat/", "stonith/"))
 
 ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
 
@@ -29,24 +33,56 @@ ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
     [(2, True), pytest.param(3, True, marks=LONG), pytest.param(2, False, marks=LONG)],
     ids=["two-fenced", "three-fenced", "two-unfenced"],
 )
-@pytest.mark.both_engines(seconds=35)
+@pytest.mark.both_engines(seconds=50)
 def test_cluster_converges_after_random_faults(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
-    seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")
-    cluster = make_cluster(count, fencing=fencing)
-    chaos = Chaos(cluster.lab, random.Random(seed), RESOURCES, fencing=fencing)
-    judge = RecoveryChecker(cluster.lab, RESOURCES, chaos.start_missing)
-    sys.stdout.write(f"seed {seed}, {count} nodes, fencing {'on' if fencing else 'off'}\n")
-    try:
+    with chaos_cluster(make_cluster, count, fencing) as (lab, chaos, judge):
         for _ in range(ROUNDS):
             chaos.inject_faults(faults=7)
             chaos.repair_all()
-            settle(cluster.lab, chaos, judge)
+            settle(lab, chaos, judge)
             if count > 2 or not fencing:
                 # Two nodes that lost each other decide by fencing: the loser may have acknowledged a change.
                 judge.check_options(chaos.acknowledged)
+
+
+@pytest.mark.timeout(0)
+@pytest.mark.long(seconds=200, watches=("heartbeat/network/", "heartbeat/daemon/", "cib/disk/"))
+@pytest.mark.both_engines
+def test_cluster_converges_after_each_interface_and_disk_fault(make_cluster: ClusterMaker) -> None:
+    with chaos_cluster(make_cluster, 3, fencing=True) as (lab, chaos, judge):
+        chaos.machines.take_snapshots()
+        for kind in MACHINE_FAULTS * ROUNDS:
+            if kind == "booted_clone" and lab.engine == "corosync":
+                continue  # Corosync does not start on a machine with another address.
+            assert chaos.inject(kind)
+            if kind not in COPY_FAULTS:
+                with suppress(*GONE):
+                    chaos.inject("write_configuration")
+                chaos.inject_faults(faults=1)
+                chaos.wait_for_repairs()
+            chaos.repair_all()
+            settle(lab, chaos, judge)
+            judge.check_options(chaos.acknowledged)
+
+
+@contextmanager
+def chaos_cluster(
+    make_cluster: ClusterMaker, count: int, fencing: bool
+) -> Iterator[tuple[Lab, Chaos, RecoveryChecker]]:
+    """Yield a running cluster. A failure is reported with the seed and the history of faults."""
+    seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")
+    lab = make_cluster(count, fencing=fencing, start=False).lab
+    chaos = Chaos(lab, random.Random(seed), RESOURCES, fencing=fencing)
+    judge = RecoveryChecker(lab, RESOURCES, chaos.start_missing)
+    sys.stdout.write(f"seed {seed}, {count} nodes, fencing {'on' if fencing else 'off'}\n")
+    lab.start()
+    try:
+        judge.await_resources(HANGS_S)
+        yield lab, chaos, judge
     except (LabError, NotSettled) as error:
-        keep_logs(cluster.lab, seed)
+        keep_logs(lab, seed)
         raise AssertionError("\n".join([f"seed {seed}: {error}", *chaos.history])) from error
+    chaos.machines.export_state()  # for the check of scheduler inputs
 
 
 def settle(lab: Lab, chaos: Chaos, judge: RecoveryChecker) -> None:
