@@ -88,7 +88,11 @@ class MachineFaults:
 
     def _bridged_address(self, node: Node) -> AbstractContextManager[None]:
         # A network manager moves only the addresses that it configured, and drops the virtual IPs.
-        node.run(["ip", "-4", "address", "flush", "dev", INTERFACE, "secondary"])
+        # A virtual IP can become the first address. With systemd's default, deleting it keeps the other addresses.
+        node.run(["sysctl", "net.ipv4.conf.all.promote_secondaries=1"])
+        for address in node.run(["ip", "-4", "-brief", "address", "show", "dev", INTERFACE]).stdout.split()[2:]:
+            if address.partition("/")[0] != node.address:
+                node.run(["ip", "address", "delete", address, "dev", INTERFACE], check=False)
         return link_faults.address_on_master(node)
 
     def _restored_snapshot(self, node: Node) -> None:
