@@ -72,9 +72,9 @@ def ipv6_addresses() -> list[OwnAddress]:
     return found
 
 
-def ipv4_address(device: str) -> str:
-    """Return an interface's first IPv4 address, or an empty string."""
-    return _ipv4(device, _SIOCGIFADDR)
+def ipv4_address(device: str, preferred: str = "") -> str:
+    """Return `preferred` if the interface has that IPv4 address, or else its first one, or an empty string."""
+    return _ipv4(device, _SIOCGIFADDR, preferred)
 
 
 def addressed_interface(device: str, own: Collection[str]) -> str:
@@ -95,14 +95,15 @@ def addressed_interface(device: str, own: Collection[str]) -> str:
     return top
 
 
-def broadcast_address(device: str) -> str:
-    """Return the broadcast address of an interface's first IPv4 address, or an empty string."""
-    return _ipv4(device, _SIOCGIFBRDADDR)
+def broadcast_address(device: str, local: str) -> str:
+    """Return the broadcast address of `local`, or else of the interface's first address, or an empty string."""
+    return _ipv4(device, _SIOCGIFBRDADDR, local)
 
 
-def _ipv4(device: str, request: int) -> str:
+def _ipv4(device: str, request: int, preferred: str) -> str:
     try:
-        address = socket.inet_ntoa(_ioctl(device, request)[4:8])
+        selector = struct.pack("=H2x4s", socket.AF_INET, socket.inet_aton(preferred)) if preferred else b""
+        address = socket.inet_ntoa(_ioctl(device, request, selector)[4:8])
     except OSError:
         return ""
     return "" if address == "0.0.0.0" else address
@@ -116,9 +117,9 @@ def mtu_of(device: str, family: socket.AddressFamily) -> int:
     return int(struct.unpack_from("=i", _ioctl(device, _SIOCGIFMTU))[0])
 
 
-def _ioctl(device: str, request: int) -> bytes:
+def _ioctl(device: str, request: int, argument: bytes = b"") -> bytes:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
-        return fcntl.ioctl(sock, request, struct.pack("40s", device.encode()[:15]))[16:]
+        return fcntl.ioctl(sock, request, struct.pack("16s24s", device.encode()[:15], argument))[16:]
 
 
 def is_local(address: str, device: str = "") -> bool:

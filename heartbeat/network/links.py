@@ -329,11 +329,13 @@ def locate(plan: LinkPlan, bind: str | None, present: UdpLink | None = None) -> 
     bound = _bound(plan, bind) if isinstance(line, Ucast) else ""
     with _as_link_error(plan.name, line.port):
         own = [address for address in plan.addresses if (address == bound if bound else is_local(address, device))]
-        kept = previous if present and present.index == index else ""
+        # The first address of another interface may be a virtual IP that arrived before the node's own address.
+        is_on_device = not plan.is_ipv6 and ipv4_address(device, previous) == previous
+        kept = previous if is_on_device or (present and present.index == index) else ""
         local = bound or (own[0] if own else _own_address(plan, device, kept))
     match line:
         case Bcast():
-            targets = [broadcast_address(device)]
+            targets = [broadcast_address(device, local)]
             if not targets[0]:
                 raise LinkUnavailable(
                     f"the interface {device} has no broadcast address. Check that it is configured and up. For IPv6, "
