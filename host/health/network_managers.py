@@ -100,8 +100,7 @@ def _reacts_to_carrier(name: str) -> bool:
 
 
 def _output(*command: str) -> str:
-    environment = {**os.environ, "LC_ALL": "C"}
-    done = subprocess.run(command, env=environment, capture_output=True, timeout=_QUERY_S, check=True)
+    done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_QUERY_S, check=True)
     return done.stdout.decode(errors="replace")
 
 
