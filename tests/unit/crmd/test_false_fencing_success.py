@@ -1,12 +1,12 @@
 """A node that survives its fencing resets itself before its resources start elsewhere."""
 
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 from crmd.dc.fencing_requests import OWN_REBOOT_MS
 from crmd.messages import Fence, UpdateAttribute
 from crmd.recorded.cib_view import CibView
 from heartbeat.daemon import base_daemon, log
+from ipc.files.background_writer import BackgroundWriter
 from tests.unit.crmd.stack import everything_runs_once, two
 
 
@@ -40,11 +40,10 @@ def test_late_reply_does_not_bring_a_fenced_node_back_online(monkeypatch):
 
 
 def test_hung_log_does_not_use_up_that_time(monkeypatch, tmp_path):
-    waits, writer = [], Mock()
-    writer.join = waits.append
-    monkeypatch.setattr(log, "threading", SimpleNamespace(Thread=lambda **_: writer))
+    waits = []
+    monkeypatch.setattr(BackgroundWriter, "wait", lambda _, seconds: waits.append(seconds))
     monkeypatch.setattr(base_daemon, "reboot_machine", reboot := Mock())
     daemon = Mock(_log=log.Log("n1", None, None, None, tmp_path / "output"))
     base_daemon.BaseDaemon._reboot(daemon, "fenced")  # noqa: SLF001
     assert reboot.called
-    assert sum(waits) * 1000 < OWN_REBOOT_MS / 2
+    assert 0 < sum(waits) * 1000 < OWN_REBOOT_MS / 2

@@ -322,6 +322,7 @@ class Nothing:
 
     document = Document.from_bytes(b'<cib admin_epoch="0" epoch="1" num_updates="0"><configuration/><status/></cib>')
     point = version_history.start(CibVersion(0, 1, 0), "d")
+    commit_mark = None
 
 
 def test_executor_exit_warns_only_if_the_node_is_not_leaving() -> None:

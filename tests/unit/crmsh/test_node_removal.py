@@ -114,5 +114,5 @@ def test_files_are_renamed_before_corosync_stops(tmp_path: Path, monkeypatch: py
     monkeypatch.setattr(local_removal, "retired_paths", Mock(return_value=[]))
     monkeypatch.setattr(local_removal, "RING_STATE", tmp_path)
     monkeypatch.setattr(local_removal, "_close_ports", lambda _, script="all": at_stop.append(script))
-    local_removal.leave_cluster(Mock(config=tmp_path))
+    local_removal.leave_cluster(Mock(config=tmp_path, state=tmp_path, run=tmp_path))
     assert at_stop == [local_removal.firewalld.CLOSE_PERMANENT, tmp_path / "ha.cf.removed", "all"]

@@ -76,7 +76,7 @@ def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
 def taken(node, running, file, change=None):
     (node.config / "ha.cf").write_text(file)
     in_force = ActiveConfig("a", None, node, parsed(running).config, keys(), ())
-    return prepare_reload(TakeFiles(1, change, trial=True), in_force, WrappingKeyPair(), None)
+    return prepare_reload(TakeFiles(1, change, trial=True), in_force, WrappingKeyPair())
 
 
 def test_reload_with_another_engine_is_rejected(node):

@@ -172,7 +172,9 @@ def test_no_announcement_is_returned_if_none_was_prepared() -> None:
     assert not bench.node.crash_announcements_supported
     (beat,) = heartbeats(bench.give(TimerFired("heartbeat.next")))
     assert beat.understands
-    older = msgspec.msgpack.encode(msgspec.msgpack.decode(msgspec.msgpack.encode(beat))[:-8])
+    older = msgspec.msgpack.encode(
+        msgspec.msgpack.decode(msgspec.msgpack.encode(beat))[: 1 + Heartbeat.__struct_fields__.index("understands")]
+    )
     packet = msgspec.msgpack.decode(older, type=Packet)
     assert isinstance(packet, Heartbeat)
     bench.receive(msgspec.structs.replace(packet, sender=B))

@@ -38,7 +38,7 @@ def votes_twice_for_a_number(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def uses_a_generation_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    def begin_life(promises: DurableStateTracker) -> Persist:
+    def begin_life(promises: DurableStateTracker, *_) -> Persist:
         asked = promises.asked
         state = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(state)  # noqa: SLF001
