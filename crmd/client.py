@@ -103,6 +103,7 @@ ReplyType = TypeVar(
     "ReplyType",
     WritesTried,
     DevicesQueried,
+    Disks,
     CibContent,
     CibApplied,
     ClusterState,

@@ -90,7 +90,7 @@ def acknowledge_before_fsync() -> AbstractContextManager[None]:
 def reused_generation() -> AbstractContextManager[None]:
     """Give a new incarnation the generation of the previous one."""
 
-    def begin(promises: DurableStateTracker) -> Persist:
+    def begin(promises: DurableStateTracker, *_) -> Persist:
         asked = promises.asked
         again = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(again)  # noqa: SLF001

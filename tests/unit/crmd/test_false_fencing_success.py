@@ -44,6 +44,7 @@ def test_hung_log_does_not_use_up_that_time(monkeypatch, tmp_path):
     monkeypatch.setattr(BackgroundWriter, "wait", lambda _, seconds: waits.append(seconds))
     monkeypatch.setattr(base_daemon, "reboot_machine", reboot := Mock())
     daemon = Mock(_log=log.Log("n1", None, None, None, tmp_path / "output"))
+    waits.clear()
     base_daemon.BaseDaemon._reboot(daemon, "fenced")  # noqa: SLF001
     assert reboot.called
     assert 0 < sum(waits) * 1000 < OWN_REBOOT_MS / 2
