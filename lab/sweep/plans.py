@@ -58,6 +58,8 @@ _ERASE = (
 )  # fmt: skip
 
 _FINDINGS = (
+    # Management resumes before the cluster has noticed that a guest's daemon is back.
+    "guest idle unmanage noderestart",
     # A node is deleted while it may run the service.
     "primitive idle nofence hang nodedelete",
     "primitive idle maint nodestop nodedelete",

@@ -206,7 +206,10 @@ def _is_only_unconnected(guest: Node) -> bool:
     is_up = bool(launcher.running_on) and not any(
         host.unclean for host in launcher.running_on if not host.is_remote_kind
     )
-    return is_up and guest.may_run_something and not (guest.reset or launcher.failed or connection.found.failed)
+    # A daemon that left resources running is marked as absent until it answers again. Bundle nodes have no daemon.
+    has_returned = guest.status_attributes.get("absent") == "" and not guest.status_attributes.get("last_host")
+    is_alive = guest.may_run_something or has_returned
+    return is_up and is_alive and not (guest.reset or launcher.failed or connection.found.failed)
 
 
 def _apply_reaction(cluster: Cluster, resource: Resource, node: Node, reaction: int) -> None:

@@ -230,9 +230,13 @@ class RemoteNodes:
                 startup_fencing=options.startup_fencing,
                 has_lease=not records[node].unleased,
                 in_maintenance=records[node].in_maintenance,
+                launcher=remotes[node].launcher if node in remotes and self._left_running(records[node]) else "",
             )
             for node, observed in self._observe(records).items()
         }
+
+    def _left_running(self, record: RemoteStateView) -> bool:
+        return record.absent == remote_node_states.STOPPED_THERE and bool(self._execution.ledger.on_node(record.name))
 
     def _observe(self, nodes: Iterable[str]) -> dict[str, _Observation]:
         """Return the connection and fencing state of each given remote node, reading the CIB status section

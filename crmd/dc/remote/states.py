@@ -115,6 +115,8 @@ class Facts(NamedTuple):
     startup_fencing: bool = True
     has_lease: bool = True
     in_maintenance: bool = False
+    launcher: str = ""
+    """For a guest node whose daemon left resources running, the resource that runs the guest."""
 
     @property
     def joined(self) -> bool:
@@ -132,7 +134,9 @@ class Facts(NamedTuple):
         it.
         """
         link = self.session.link
-        may_answer = self.has_excluded_members or (self.was_shut_down and self.kind is Kind.REMOTE)
+        may_answer = self.has_excluded_members or (
+            self.was_shut_down and (self.kind is Kind.REMOTE or bool(self.launcher))
+        )
         return link is Link.RETRYING or (may_answer and RetryStarted in TRANSITIONS[link])
 
     @property
@@ -225,6 +229,8 @@ class Restriction(NamedTuple):
     """The resources to which `Block.STARTS` applies."""
     with_history: frozenset[str] = frozenset()
     """The resources that the cluster has probed or run on the node."""
+    launcher: str = ""
+    """A resource whose stop would fence the node, so that `Block.FENCING` applies to that stop."""
 
 
 def classify(facts: Facts) -> State:
@@ -243,7 +249,7 @@ def restriction(state: State, facts: Facts, history: History) -> Restriction:
     resources = _possibly_active(state, facts, history)
     if isinstance(resources, frozenset) and facts.presence is Presence.UP:
         resources |= history.erased | history.arriving
-    return Restriction(blocked, resources, history.recorded | history.erased | facts.session.in_flight)
+    return Restriction(blocked, resources, history.recorded | history.erased | facts.session.in_flight, facts.launcher)
 
 
 def waits_for_lease(state: State, facts: Facts) -> bool:

@@ -78,11 +78,13 @@ def without_blocked(graph: Graph, restrictions: Mapping[str, Restriction], clust
         return graph
     nodes = {block: {node for node, each in restrictions.items() if block in each.blocked} for block in Block}
     owners = {action.node_name for action in _connects(graph, nodes[Block.OWNER_SHUTDOWN])}
+    launchers = {restrictions[node].launcher for node in nodes[Block.FENCING]}
     blocked = {
         action.id
         for action in _actions(graph)
         if (action.kind == RSC_OP and action.node_name in nodes[Block.OPERATIONS])
         or (action.task == "stonith" and action.node_name in nodes[Block.FENCING])
+        or (action.task == "stop" and action.resource is not None and action.resource.id in launchers)
         or (action.task == "do_shutdown" and action.node_name in owners)
         or connection_of(action) in nodes[Block.CONNECTION]
     }
