@@ -159,6 +159,9 @@ class Oracle(Observer):
     def _may_stop(self, instance: Instance) -> bool:
         if (instance.subject, instance.node) in self.stoppable:
             return True
+        is_managed = not (self.is_suspended or "nodemaint" in self.requests)
+        if instance.node == REMOTE and is_managed and not self._site.machines[REMOTE].wanted:
+            return True  # Maintenance ended while the requested shutdown was still waiting.
         if instance.subject == VM and self._may_fence(REMOTE):
             return True  # A guest node is fenced by stopping its virtual machine.
         machines = (each for each in self._site.services.instances if each.subject == VM)
