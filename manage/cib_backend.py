@@ -16,7 +16,6 @@ from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
-from ipc.system.node_name import local_node_name
 from manage.common.atomic_files import rewrite
 from manage.common.compression import packed, unpacked
 from manage.common.tool_error import BackendError as BackendError  # re-exported for this module's importers
@@ -297,6 +296,8 @@ def query_node(backend: Backend, node: str, request: Request) -> bytes:
 def own_name(backend: Backend) -> str:
     """Return the local node's name, the default target of commands. Raises BackendError on a remote client."""
     if not backend.live:
+        from ipc.system.node_name import local_node_name  # noqa: PLC0415 - slow to import
+
         return local_node_name()
     if controller_connection.is_remote():
         raise BackendError(exit_codes.USAGE, "this machine is not a cluster node: specify a node name")
