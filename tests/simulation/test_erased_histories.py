@@ -139,6 +139,7 @@ def test_a_refreshed_resource_is_probed_on_a_guest_node_that_shuts_down():
     stage.run(5000)
 
     assert (stage.where("app"), stage.violations) == (["a"], [])
+    assert not orders(stage, "vm_stop_0")
 
 
 def test_a_refreshed_bundle_keeps_its_primary_although_startup_probes_are_disabled():
