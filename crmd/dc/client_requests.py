@@ -178,7 +178,7 @@ class DcClients:
         configured = configured_names(self._cib)
         remotes = [each.name for each in recorded_states(self._cib.document)]
         for node in remotes:
-            if request.resource in ("", node) and (requests := remote_node_states.clear_absence(self._cib, node)):
+            if request.resource in ("", node) and (requests := remote_node_states.allow_attempt(self._cib, node)):
                 self._outbox.write(Upkeep("allow another connection attempt to a remote node"), requests)
                 self._execution.abort(f"retrying the connection to {node}", now)
         for node in (*self._cib.node_rows(), *remotes):

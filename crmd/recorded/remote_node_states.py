@@ -160,6 +160,16 @@ def clear_absence(cib: CibView, name: str) -> list[Request]:
     return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []
 
 
+def allow_attempt(cib: CibView, name: str) -> list[Request]:
+    """Return the request that lets a cleanup retry the connection to an absent node.
+
+    A guest whose daemon was stopped is left to the pings, because a failed attempt would restart its virtual machine.
+    """
+    remote = cib.remote_nodes().get(name)
+    is_stopped_guest = remote is not None and remote.launcher and state_of(cib, name).absent == STOPPED_THERE
+    return [] if is_stopped_guest else clear_absence(cib, name)
+
+
 def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
     """Return the requests that record remote nodes as entering ("1") or leaving ("0") maintenance."""
     return [

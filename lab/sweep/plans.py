@@ -60,6 +60,8 @@ _ERASE = (
 _FINDINGS = (
     # Management resumes before the cluster has noticed that a guest's daemon is back.
     "guest idle unmanage noderestart",
+    # A refresh tries to connect to a guest whose daemon was stopped.
+    "guest idle nodestop refresh",
     # A node is deleted while it may run the service.
     "primitive idle nofence hang nodedelete",
     "primitive idle maint nodestop nodedelete",
