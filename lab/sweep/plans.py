@@ -62,6 +62,8 @@ _FINDINGS = (
     "guest idle unmanage noderestart",
     # A refresh tries to connect to a guest whose daemon was stopped.
     "guest idle nodestop refresh",
+    # A remote node is lost and deleted during maintenance, so its connection never fails.
+    "remote idle maint power conndelete",
     # A node is deleted while it may run the service.
     "primitive idle nofence hang nodedelete",
     "primitive idle maint nodestop nodedelete",

@@ -47,7 +47,7 @@ def _schedule_discovery(cluster: Cluster) -> None:
             if is_failed_remote(node) and not (cluster.state.as_run and node.is_known_down):
                 fence_node(cluster, node, "the connection is unrecoverable")
             continue
-        if node.unclean or not node.discovery:
+        if node.unclean or not node.discovery or _is_retired(cluster, node):
             continue
         if unknown is None:  # computed once; usually short in a running cluster
             online = {node.index for node in cluster.nodes if node.online or _is_unseen_guest(cluster, node)}
@@ -67,6 +67,15 @@ def _probe_erased(cluster: Cluster) -> None:
         is_up = (node.online or _is_unseen_guest(cluster, node)) and not (node.unclean or node.is_known_down)
         if is_up and (_history_name(resource), node) not in probed and _is_unknown_on(cluster, resource, node):
             _create_probe(cluster, resource, node)
+
+
+def _is_retired(cluster: Cluster, node: Node) -> bool:
+    """Return whether a deleted remote node is known to be down, although its connection is not stopped yet."""
+    if not cluster.state.as_run or node.connection is None or not node.connection.removed:
+        return False
+    # Such a node is created from its connection's history, after the node states were read.
+    states = (each.attributes for each in cluster.state.node_status if each.name == node.name)
+    return any(state.get("in_ccm") == "0" and state.get("emptied") == "1" for state in states)
 
 
 def _history_name(resource: Resource) -> str:
