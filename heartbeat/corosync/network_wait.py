@@ -1,6 +1,6 @@
 """Delay the start of Corosync until the host names and the local address in corosync.conf are available.
 
-Corosync exits if a name does not resolve, and systemd then cancels the start of the node for good. This module
+Corosync exits if a name does not resolve, and systemd then cancels the start of the node permanently. This module
 therefore runs as `ExecStartPre` of corosync.service, and in `heartbeat start` on machines without that drop-in.
 """
 

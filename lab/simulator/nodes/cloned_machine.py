@@ -24,7 +24,7 @@ class ClonedMachine:
     """Runs a real membership core, and checks that the cluster does not admit it while the original runs.
 
     Its executor and controller only report that they are ready. A replacement of a dead node is legitimate, so the
-    clone powers off if it has not been refused for good by the time that the original stops being a member.
+    clone powers off if it has not been refused permanently by the time that the original stops being a member.
     """
 
     def __init__(self, original: SimulatedMachine, saved: DurableState, hardware: Machine) -> None:
