@@ -62,7 +62,7 @@ class SimulatedMachine(SupervisorHost):
         self.lives: dict[int, int] = {}
         """For each generation of the heartbeat daemon, the boot count at which it ran."""
         self.ended_empty: set[int] = set()
-        """The generations that shut down cleanly and left no resource running."""
+        """The generations up to the last one that shut down cleanly and left no resource running."""
         self.hardware = Machine(board=1)
         self.clones: dict[Callable[[Packet], None], str] = {}
         """The datagram handler and network address of each running copy of this machine."""

@@ -107,7 +107,7 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
                 if self._left and not self.core.keeps_watchdog:
                     self.machine.watchdog.disarm()
                 if self._left and not self.core.left_running and self._incarnation is not None:
-                    self.machine.ended_empty.add(self._incarnation.generation)
+                    self.machine.ended_empty.update(self.machine.lives)
                 self.die(f"exit {effect.code}: {effect.reason}")
             case RebootNode():
                 self.machine.reboot(effect.reason)
