@@ -173,16 +173,19 @@ class ClaimUpkeep:
     def before_shutdown(self, member: str) -> list[Request]:
         """Return the requests that save the claims that would be forgotten if all members stopped.
 
-        The write must be forced, because the last members have no quorum. Claims on lost nodes alone do not justify
-        that, since those nodes may be a majority that continues with another configuration.
+        The write must be forced, because the last members have no quorum. Claims on other nodes alone do not justify
+        that, since lost nodes may be a majority that continues with another configuration. The unmanaged resources of
+        the remaining members are included, because `member` will not learn that those members left them running.
         """
-        routes, ledger = self._routes, self._ledger
+        routes, ledger, suspended = self._routes, self._ledger, self.suspended
         hosts = routes.hosts()
         for node in ledger.nodes():
             host = hosts.get(node, node)
             is_leaving = member in (host, routes.session(host).owner)
-            if is_leaving or (self._may_write_configuration and not routes.accepts_requests(node)):
-                for claim in ledger.on_node(node):
+            stops_nothing = not routes.accepts_requests(node) or not suspended.nodes.isdisjoint((node, host))
+            for claim in ledger.on_node(node):
+                stays_active = stops_nothing or claim.primitive in suspended.resources
+                if is_leaving or (self._may_write_configuration and stays_active):
                     ledger.put(replace(claim, saved=claim.saved or UNREACHABLE))
         return self._save() if any(each.saved for each in ledger) else []
 

@@ -68,6 +68,8 @@ _FINDINGS = (
     "primitive idle nofence hang nodedelete",
     "primitive idle maint nodestop nodedelete",
     "promotable idle maint nodestop nodedelete",
+    # The node that stopped last, with the service left running, is deleted by the nodes that stopped before it.
+    "primitive@dc idle maint restrestart erase-node",
     # A refresh erases the history of a service that a stopped member left running.
     "primitive idle maint nodestop refresh rename",
     "primitive idle maint nodestop refresh power",
