@@ -21,7 +21,7 @@ from bench.commands import Call, calls, row
 from bench.generated import cluster, without
 from bench.pacemaker_cluster import TOOLS
 from bench.reporting import cell, machine, print_line, table
-from crmsh.levels.command_framework import ShellSession
+from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from lab.namespaces.node import COMMANDS

@@ -5,40 +5,26 @@ from __future__ import annotations
 from msgspec import Struct
 
 from crmsh.invocation.preferences import PREFERENCES
-from crmsh.levels import (
+from crmsh.levels import cluster
+from crmsh.levels.configuration import (
     agent_commands,
-    alert,
     cib,
     cibstatus,
-    cluster,
-    cluster_check,
-    cluster_drill_random,
-    cluster_health,
-    cluster_info,
     configure_apply,
     configure_commit,
     configure_import,
     configure_queries,
     configure_undo,
-    console_service,
-    corosync,
-    corosync_link,
-    fencing_wizard,
     generated_configuration,
-    node,
-    ra,
-    remote_administration,
-    resource_failures,
-    resource_reload,
-    resource_secrets,
-    resource_status,
-    sbd,
     template,
-    timing_documents,
-    unattended_setup,
     wizards,
 )
-from crmsh.levels.json_documents import Diff, Files, Names, Settings, Text, Value
+from crmsh.levels.fencing import fencing_wizard, sbd
+from crmsh.levels.framework.json_documents import Diff, Files, Names, Settings, Text, Value
+from crmsh.levels.operation import alert, cluster_check, cluster_drill_random, cluster_health, cluster_info, node
+from crmsh.levels.resources import ra, resource_failures, resource_reload, resource_secrets, resource_status
+from crmsh.levels.setup import console_service, remote_administration, unattended_setup
+from crmsh.levels.stack import corosync, corosync_link, timing_documents
 from crmsh.shell import history_filters, history_incidents, history_log, history_transition
 from crmsh.tools.crm_resource_operations import OperationHistory
 from host.rolling_restart.control import Progress

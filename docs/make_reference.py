@@ -13,7 +13,7 @@ from textwrap import dedent
 from crmsh.help.ha_cf_directives import directive_sections
 from crmsh.help.program_usage import PROGRAMS, program_help
 from crmsh.help.texts import SAME_PAGE, line_page
-from crmsh.levels.help import SHELL_HELP, command_description, command_example, level_path, levels_below
+from crmsh.levels.framework.help import SHELL_HELP, command_description, command_example, level_path, levels_below
 from crmsh.levels.root import LEVEL as ROOT
 from docs import make_json_reference, make_options
 from heartbeat.config.ha_cf_reference import FILE_FORMAT, IGNORED_SECTION

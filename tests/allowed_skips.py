@@ -22,27 +22,34 @@ ALLOWED = (
         "Pacemaker's recorded results are not part of this repository",
     ),
     AllowedSkip(
-        ("lab/test_released_state.py",),
+        ("lab/upgrades/test_released_state.py",),
         "not beside the project",
         "the archived state of the first release is not part of this repository",
     ),
-    AllowedSkip(("lab/test_sap_hana.py",), "needs SAPHanaSR-angi", "Debian does not package SUSE's agents"),
+    AllowedSkip(("lab/services/test_sap_hana.py",), "needs SAPHanaSR-angi", "Debian does not package SUSE's agents"),
     AllowedSkip(
-        ("lab/test_clouds.py",),
+        ("lab/services/test_clouds.py",),
         "needs Debian's",
         "the clouds' tools are large, so only `.ci/run --full` installs them",
         in_full_run=False,
     ),
     AllowedSkip(
-        ("lab/test_health_diagnosis.py",), "./run test --full", "unit tests cover the messages", in_full_run=False
+        ("lab/health/test_health_diagnosis.py",),
+        "./run test --full",
+        "unit tests cover the messages",
+        in_full_run=False,
     ),
     AllowedSkip(
-        ("lab/test_keepalived_agents.py",), "a kernel without IPVS", "a test cannot remove IPVS from the host's kernel"
+        ("lab/migration/test_keepalived_agents.py",),
+        "a kernel without IPVS",
+        "a test cannot remove IPVS from the host's kernel",
     ),
     AllowedSkip(
-        ("lab/test_agent_platforms.py",), "leaves files unlabelled", "a test cannot disable SELinux on the host"
+        ("lab/agents/test_agent_platforms.py",), "leaves files unlabelled", "a test cannot disable SELinux on the host"
     ),
-    AllowedSkip(("lab/test_agent_lost_state.py",), "the release does not have this agent", "the case does not exist"),
+    AllowedSkip(
+        ("lab/agents/test_agent_lost_state.py",), "the release does not have this agent", "the case does not exist"
+    ),
     AllowedSkip(("unit/cib/test_catalogue.py",), "the document sets it", "the test's CIB overrides this default"),
 )
 

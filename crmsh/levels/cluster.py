@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from crmd.client_errors import ClientError
-from crmsh.levels.command_framework import Command, CommandError, Level, Run, ShellSession, commands
-from crmsh.levels.command_progress import wait_until_idle
-from crmsh.levels.confirmations import with_confirmation_flags
+from crmsh.levels.framework.command_framework import Command, CommandError, Level, Run, ShellSession, commands
+from crmsh.levels.framework.command_progress import wait_until_idle
+from crmsh.levels.framework.confirmations import with_confirmation_flags
 from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc import entry_points
 from ipc.files.atomic_write import read_whole
@@ -28,16 +28,18 @@ from manage.common.ssh_policy import ssh_refusal
 from manage.text_diff import differences
 
 if TYPE_CHECKING:
-    from crmsh.levels import (
-        cluster_adopt,
+    from crmsh.levels.fencing import cluster_fence_test, fencing_wizard, sbd_timing
+    from crmsh.levels.operation import (
         cluster_backup,
         cluster_check,
         cluster_drill,
-        cluster_engine,
-        cluster_fence_test,
-        cluster_geo,
         cluster_health,
         cluster_info,
+        cluster_restart,
+        cluster_rolling_restart,
+    )
+    from crmsh.levels.setup import (
+        cluster_geo,
         cluster_init,
         cluster_init_options,
         cluster_join,
@@ -45,45 +47,40 @@ if TYPE_CHECKING:
         cluster_lock,
         cluster_remote_nodes,
         cluster_rename,
-        cluster_restart,
-        cluster_rolling_restart,
-        cluster_timing,
-        fencing_wizard,
-        key_rotation,
         node_removal,
-        sbd_timing,
     )
+    from crmsh.levels.stack import cluster_adopt, cluster_engine, cluster_timing, key_rotation
     from crmsh.shell import value_completion
     from host.corosync import local_corosync as corosync_here
     from host.corosync import service_control as corosync_processes
     from manage.actions import copy_to_nodes
 else:
-    cluster_adopt = on_demand("crmsh.levels.cluster_adopt")
-    cluster_backup = on_demand("crmsh.levels.cluster_backup")
-    cluster_check = on_demand("crmsh.levels.cluster_check")
-    cluster_drill = on_demand("crmsh.levels.cluster_drill")
-    cluster_engine = on_demand("crmsh.levels.cluster_engine")
-    cluster_geo = on_demand("crmsh.levels.cluster_geo")
-    cluster_health = on_demand("crmsh.levels.cluster_health")
-    cluster_info = on_demand("crmsh.levels.cluster_info")
-    cluster_init = on_demand("crmsh.levels.cluster_init")
-    cluster_init_options = on_demand("crmsh.levels.cluster_init_options")
-    cluster_join = on_demand("crmsh.levels.cluster_join")
-    cluster_leave = on_demand("crmsh.levels.cluster_leave")
-    cluster_lock = on_demand("crmsh.levels.cluster_lock")
-    cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
-    cluster_rename = on_demand("crmsh.levels.cluster_rename")
-    cluster_restart = on_demand("crmsh.levels.cluster_restart")
-    cluster_rolling_restart = on_demand("crmsh.levels.cluster_rolling_restart")
-    cluster_timing = on_demand("crmsh.levels.cluster_timing")
-    cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
+    cluster_adopt = on_demand("crmsh.levels.stack.cluster_adopt")
+    cluster_backup = on_demand("crmsh.levels.operation.cluster_backup")
+    cluster_check = on_demand("crmsh.levels.operation.cluster_check")
+    cluster_drill = on_demand("crmsh.levels.operation.cluster_drill")
+    cluster_engine = on_demand("crmsh.levels.stack.cluster_engine")
+    cluster_geo = on_demand("crmsh.levels.setup.cluster_geo")
+    cluster_health = on_demand("crmsh.levels.operation.cluster_health")
+    cluster_info = on_demand("crmsh.levels.operation.cluster_info")
+    cluster_init = on_demand("crmsh.levels.setup.cluster_init")
+    cluster_init_options = on_demand("crmsh.levels.setup.cluster_init_options")
+    cluster_join = on_demand("crmsh.levels.setup.cluster_join")
+    cluster_leave = on_demand("crmsh.levels.setup.cluster_leave")
+    cluster_lock = on_demand("crmsh.levels.setup.cluster_lock")
+    cluster_remote_nodes = on_demand("crmsh.levels.setup.cluster_remote_nodes")
+    cluster_rename = on_demand("crmsh.levels.setup.cluster_rename")
+    cluster_restart = on_demand("crmsh.levels.operation.cluster_restart")
+    cluster_rolling_restart = on_demand("crmsh.levels.operation.cluster_rolling_restart")
+    cluster_timing = on_demand("crmsh.levels.stack.cluster_timing")
+    cluster_fence_test = on_demand("crmsh.levels.fencing.cluster_fence_test")
     copy_to_nodes = on_demand("manage.actions.copy_to_nodes")
     corosync_here = on_demand("host.corosync.local_corosync")
     corosync_processes = on_demand("host.corosync.service_control")
-    fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
-    key_rotation = on_demand("crmsh.levels.key_rotation")
-    node_removal = on_demand("crmsh.levels.node_removal")
-    sbd_timing = on_demand("crmsh.levels.sbd_timing")
+    fencing_wizard = on_demand("crmsh.levels.fencing.fencing_wizard")
+    key_rotation = on_demand("crmsh.levels.stack.key_rotation")
+    node_removal = on_demand("crmsh.levels.setup.node_removal")
+    sbd_timing = on_demand("crmsh.levels.fencing.sbd_timing")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 COMMAND_TIMEOUT_S = 300
@@ -504,5 +501,5 @@ LEVEL = Level(
         Command("wait_for_startup", wait, "wait_for_startup [SECONDS]", "wait until the cluster is idle", maximum=1,
                 example="wait_for_startup 60"),
     ),
-    below={"remote": "crmsh.levels.remote_administration"},
+    below={"remote": "crmsh.levels.setup.remote_administration"},
 )  # fmt: skip

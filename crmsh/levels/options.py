@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from crmsh.invocation.preferences import PREFERENCES, canonical_name, checked, save_preferences
-from crmsh.levels.command_framework import Command, CommandError, Level, ShellSession, commands
-from crmsh.levels.json_documents import Settings
+from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.framework.json_documents import Settings
 from manage.common.crm_syntax_errors import did_you_mean
 
 _EXAMPLE_VALUES = {

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.command_framework import Command, Level, commands
+from crmsh.levels.framework.command_framework import Command, Level, commands
 from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
-    from crmsh.levels import console, root_commands
+    from crmsh.levels import root_commands
+    from crmsh.levels.setup import console
     from crmsh.shell import report_arguments
 else:
-    console = on_demand("crmsh.levels.console")
+    console = on_demand("crmsh.levels.setup.console")
     root_commands = on_demand("crmsh.levels.root_commands")
     report_arguments = on_demand("crmsh.shell.report_arguments")
 
@@ -58,23 +59,23 @@ LEVEL = Level(
                 "manage the web console", minimum=1, arguments=("document",), example="console enable"),
     ),
     below={
-        "alert": "crmsh.levels.alert",
-        "assist": "crmsh.levels.assist",
-        "configure": "crmsh.levels.configure",
-        "resource": "crmsh.levels.resource",
-        "node": "crmsh.levels.node",
-        "cib": "crmsh.levels.cib",
-        "cibstatus": "crmsh.levels.cibstatus",
+        "alert": "crmsh.levels.operation.alert",
+        "assist": "crmsh.levels.configuration.assist",
+        "configure": "crmsh.levels.configuration.configure",
+        "resource": "crmsh.levels.resources.resource",
+        "node": "crmsh.levels.operation.node",
+        "cib": "crmsh.levels.configuration.cib",
+        "cibstatus": "crmsh.levels.configuration.cibstatus",
         "cluster": "crmsh.levels.cluster",
-        "corosync": "crmsh.levels.corosync",
-        "history": "crmsh.levels.history",
-        "ra": "crmsh.levels.ra",
-        "maintenance": "crmsh.levels.maintenance",
+        "corosync": "crmsh.levels.stack.corosync",
+        "history": "crmsh.levels.operation.history",
+        "ra": "crmsh.levels.resources.ra",
+        "maintenance": "crmsh.levels.resources.maintenance",
         "options": "crmsh.levels.options",
-        "query": "crmsh.levels.query",
-        "sbd": "crmsh.levels.sbd",
-        "script": "crmsh.levels.wizards",
-        "site": "crmsh.levels.site",
-        "template": "crmsh.levels.template",
+        "query": "crmsh.levels.resources.query",
+        "sbd": "crmsh.levels.fencing.sbd",
+        "script": "crmsh.levels.configuration.wizards",
+        "site": "crmsh.levels.operation.site",
+        "template": "crmsh.levels.configuration.template",
     },
 )  # fmt: skip

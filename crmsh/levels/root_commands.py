@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
@@ -13,7 +13,7 @@ from manage.simulation.placement_explanation import with_claims
 from manage.status.controller_status import query_controller_status
 
 if TYPE_CHECKING:
-    from crmsh.levels import configure_commit
+    from crmsh.levels.configuration import configure_commit
     from crmsh.shell import report_command
     from manage.actions import edit_configuration, move_constraints
     from manage.configuration import predicted_actions
@@ -21,7 +21,7 @@ else:
     edit_configuration = on_demand("manage.actions.edit_configuration")
     move_constraints = on_demand("manage.actions.move_constraints")
     predicted_actions = on_demand("manage.configuration.predicted_actions")
-    configure_commit = on_demand("crmsh.levels.configure_commit")
+    configure_commit = on_demand("crmsh.levels.configuration.configure_commit")
     report_command = on_demand("crmsh.shell.report_command")
 
 

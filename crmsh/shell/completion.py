@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from crmsh.help.texts import INDEXES, TOPICS
 from crmsh.help.user_manual import page_names
-from crmsh.levels.command_framework import Command, Completion, Level, ShellSession
-from crmsh.levels.command_lookup import EVERYWHERE, find
+from crmsh.levels.framework.command_framework import Command, Completion, Level, ShellSession
+from crmsh.levels.framework.command_lookup import EVERYWHERE, find
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
 from manage.common.tool_error import Failure

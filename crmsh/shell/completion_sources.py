@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from cib.tree.schema_versions import schema_names
 from crmsh.invocation.shadow_copies import shadow_names
-from crmsh.levels.command_framework import Completion, ShellSession
-from crmsh.levels.console import SUBCOMMANDS
+from crmsh.levels.framework.command_framework import Completion, ShellSession
+from crmsh.levels.setup.console import SUBCOMMANDS
 from ipc.lazy_import import on_demand
 from manage.agents.metadata import agent_types, providers_of, standards
 from manage.configuration.properties import PROPERTY_DEFAULTS

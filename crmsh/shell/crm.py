@@ -12,8 +12,8 @@ from crmsh.invocation.preferences import EDIT_PREFIX, canonical_name, checked, d
 from crmsh.invocation.preferences import load as load_preferences
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.invocation.tool_runner import INTERRUPTED
-from crmsh.levels.command_framework import CHANGE_OPTIONS, Quit, ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import CHANGE_OPTIONS, Quit, ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.signal_exit import exit_on_signal
 from ipc.files.atomic_write import read_whole

@@ -15,7 +15,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from crmsh.invocation.preferences import EDIT_PREFIX, edit_directory
-from crmsh.levels.internal_errors import cache_directory
+from crmsh.levels.framework.internal_errors import cache_directory
 from ipc.files.permissions import make_directory, private
 from manage.common.atomic_files import write_atomically
 from manage.common.temporary_directory import WorkingDirectory, abandoned

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from crmsh.invocation.cib_selection import file_backend
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.json_documents import Diff, Text
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.json_documents import Diff, Text
 from crmsh.shell.external_programs import draw
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document, status_text

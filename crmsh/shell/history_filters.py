@@ -10,8 +10,8 @@ from msgspec import Struct
 
 from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
-from crmsh.levels.command_framework import CommandError, ShellSession
-from crmsh.levels.json_documents import Names, Value
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.json_documents import Names, Value
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
 from ipc.text.integer_parsing import is_number
 from manage.actions.edit_configuration import read_copy

@@ -16,7 +16,7 @@ from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
 from crmd.incidents.records import Incident
 from crmsh.invocation.json_output import json_text
-from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
 from manage.actions.run_on_nodes import known_nodes
 from manage.common.compression import read_file

@@ -10,7 +10,7 @@ from msgspec import Struct
 from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
-from crmsh.levels.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
 from manage.cib_backend import BackendError
 from manage.common.crm_syntax_errors import did_you_mean

@@ -11,7 +11,7 @@ import re
 import shutil
 from pathlib import Path
 
-from crmsh.levels.command_framework import ShellSession
+from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.shell.report_command import make_report
 from ipc import exit_codes
 from ipc.files.permissions import make_directory

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from msgspec import UNSET, Struct, UnsetType
 
 from crmsh.invocation.cib_selection import file_backend
-from crmsh.levels.command_framework import CommandError, ShellSession
-from crmsh.levels.command_progress import wait_until_idle
-from crmsh.levels.json_documents import Names, Text
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_progress import wait_until_idle
+from crmsh.levels.framework.json_documents import Names, Text
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document

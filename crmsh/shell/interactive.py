@@ -19,8 +19,8 @@ from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
 from prompt_toolkit.lexers import Lexer
 from prompt_toolkit.styles import Style
 
-from crmsh.levels.command_framework import Quit, ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import Quit, ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.shell.syntax_hints import LINES_MAX, Span, hint_for, spans, typed_lines
 from ipc.files.permissions import make_directory
 from ipc.lazy_import import on_demand

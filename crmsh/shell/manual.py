@@ -9,8 +9,8 @@ from crmsh.help.ha_cf_directives import directive_sections
 from crmsh.help.options import option_page, option_summaries
 from crmsh.help.program_usage import PROGRAMS, program_help
 from crmsh.help.texts import TOPICS, all_messages, topic_page
-from crmsh.levels.command_framework import Level
-from crmsh.levels.help import SHELL_HELP, command_help, level_path, levels_below, object_help
+from crmsh.levels.framework.command_framework import Level
+from crmsh.levels.framework.help import SHELL_HELP, command_help, level_path, levels_below, object_help
 from crmsh.levels.root import LEVEL as ROOT
 from heartbeat.config.ha_cf_reference import FILE_FORMAT
 from ipc.version import VERSION

@@ -11,7 +11,7 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
-from crmsh.levels.command_framework import Completion, ShellSession
+from crmsh.levels.framework.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import REQUIRED, source
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.configuration.sections import CONTAINERS

@@ -17,8 +17,8 @@ from typing import BinaryIO, Literal
 from msgspec.structs import replace
 
 from cib.configuration import remote_nodes
-from crmsh.levels.command_framework import CommandError, ShellSession
-from crmsh.levels.json_documents import Files
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.json_documents import Files
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
 from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes

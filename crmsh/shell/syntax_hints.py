@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from crmsh.levels.command_framework import Level, ShellSession
-from crmsh.levels.command_lookup import FoundCommand, find
+from crmsh.levels.framework.command_framework import Level, ShellSession
+from crmsh.levels.framework.command_lookup import FoundCommand, find
 from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.common.tool_error import Failure

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, descendants
-from crmsh.levels.command_framework import Completion, ShellSession
+from crmsh.levels.framework.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import source
 from crmsh.shell.object_completion import KnownOption, known_options
 from manage.actions.fence_agent_detection import suggest_agents

@@ -17,8 +17,8 @@ from cib.requests import Request
 from crmd import messages
 from crmd.client import Client
 from crmd.messages import ClientReply, ClientRequest, Failed
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from ipc import exit_codes
 from ipc.transport.blocking_client import FramedSocket

@@ -10,8 +10,8 @@ from heartbeat import command
 from heartbeat.preflight_checks import check_files
 from ipc.files.node_directories import NodeDirectories
 from tests.bad_input.conftest import HA_CF, HARESOURCES, Installation
-from tests.unit.crmd.test_haresources import MALFORMED as HARESOURCES_LINES
-from tests.unit.crmd.test_legacy_import import STONITH_MALFORMED as STONITH_LINES
+from tests.unit.crmd.migration.test_haresources import MALFORMED as HARESOURCES_LINES
+from tests.unit.crmd.migration.test_legacy_import import STONITH_MALFORMED as STONITH_LINES
 from tests.unit.heartbeat.test_authkeys import MALFORMED as AUTHKEYS_TEXTS
 from tests.unit.heartbeat.test_ha_cf import MALFORMED as HA_CF_LINES
 

@@ -24,7 +24,7 @@ def page(
 
     `also` names optional parameters to set to their example values, and `given` sets parameters explicitly. `instead`
     replaces example values that do not work in the lab. Pass `name` as a literal, so that
-    tests/unit/crmsh/test_wizards.py can determine which wizards are tested.
+    tests/unit/crmsh/configuration/test_wizards.py can determine which wizards are tested.
     """
     wizard = load(name)
     examples = {slot.name: slot.parameter.example for slot in all_parameters(wizard) if slot.name in also}

@@ -15,7 +15,7 @@ import pytest
 from cib.configuration import ConfiguredResource
 from cib.tree.xml import to_line
 from crmd.incidents.operation_timings import Timed
-from crmsh.levels.command_framework import ShellSession
+from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.files.node_directories import CONFIG_VARIABLE

@@ -47,7 +47,7 @@ def _commands():
 @target(made=_commands)
 def shell(data, scratch):
     """Lines for `crm`, and the first half of them for completion."""
-    from crmsh.levels import internal_errors
+    from crmsh.levels.framework import internal_errors
     from crmsh.shell import crm
     from tests.unit.crmsh.samples import TWO_NODES
 

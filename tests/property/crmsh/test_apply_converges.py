@@ -7,7 +7,7 @@ import pytest
 
 from cib.tree.xml import parse_xml
 from tests.seeds import FULL, try_seeds
-from tests.unit.crmsh.test_apply import Site
+from tests.unit.crmsh.configuration.test_apply import Site
 
 PRIMITIVE_PARTS = (
     "params 5: rule #uname eq n1 fake=r{n}",

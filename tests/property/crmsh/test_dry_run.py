@@ -11,7 +11,7 @@ import pytest
 
 from cib.tree.xml import parse_xml, to_canonical
 from crmd.messages import TryWrites
-from crmsh.levels.configure import LEVEL
+from crmsh.levels.configuration.configure import LEVEL
 from ipc.files.node_directories import NodeDirectories
 from manage.language.keywords import USAGES
 from tests.unit.crmsh.staged import NODES, Result, cluster_with, crm, isolate
@@ -94,7 +94,9 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in {**environment, "CIB_shadow_dir": str(tmp_path), "EDITOR": editor, "VISUAL": editor}.items():
         monkeypatch.setenv(name, value)
     monkeypatch.setattr("manage.importers.active_nodes.collect_evidence", lambda _: {})
-    monkeypatch.setattr("crmsh.levels.configure_import.unmet_requirements", lambda _: ["on n1: there is no eth0"])
+    monkeypatch.setattr(
+        "crmsh.levels.configuration.configure_import.unmet_requirements", lambda _: ["on n1: there is no eth0"]
+    )
     Path("keepalived.conf").write_text(KEEPALIVED)
 
 
@@ -196,7 +198,7 @@ def test_requests_that_act_never_reach_the_controller(monkeypatch) -> None:
     for line in ("node fence n2", "node clearstate n2", "resource refresh a", "resource restart a"):
         assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
     # The backend must also block a command that the shell's list omits.
-    monkeypatch.setattr("crmsh.levels.dry_run.lacks_dry_run", lambda *_: False)
+    monkeypatch.setattr("crmsh.levels.framework.dry_run.lacks_dry_run", lambda *_: False)
     for line in ("node fence n2", "node clearstate n2", "resource refresh a"):
         assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.levels import internal_errors
-from crmsh.levels.command_framework import Level, Quit, ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework import internal_errors
+from crmsh.levels.framework.command_framework import Level, Quit, ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.completion import complete_line
 from manage.cib_backend import FileBackend

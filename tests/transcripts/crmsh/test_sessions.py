@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES

@@ -10,10 +10,10 @@ from cib.document import Document
 from console.actions.catalogue import KINDS, action_for_remedy, command_of, kind_of
 from console.actions.definitions import Order, simulate_action
 from console.actions.dry_run import MemoryBackend
-from crmsh.levels.command_framework import Level
-from crmsh.levels.node import LEVEL as NODE
-from crmsh.levels.resource import LEVEL as RESOURCE
-from crmsh.levels.site import LEVEL as SITE
+from crmsh.levels.framework.command_framework import Level
+from crmsh.levels.operation.node import LEVEL as NODE
+from crmsh.levels.operation.site import LEVEL as SITE
+from crmsh.levels.resources.resource import LEVEL as RESOURCE
 from manage.cib_backend import FileBackend
 from manage.common.suggested_fix import Remedy
 from tests.unit.console.browsing import HOST, Browser

@@ -14,7 +14,7 @@ from tests.unit.console.browsing import looks_again
 from tests.unit.console.drafting import Forms
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_pages import words
-from tests.unit.crmd.test_node_on_loopback import Node, shell, wait_for
+from tests.unit.crmd.daemon.test_node_on_loopback import Node, shell, wait_for
 
 pytestmark = pytest.mark.slow
 FROM_HERE = {"origin": HOST}

@@ -13,7 +13,7 @@ from tests.unit.console.living import house
 from tests.unit.console.test_emergencies import Person
 from tests.unit.console.test_live import done
 from tests.unit.console.test_status_page import says_soon
-from tests.unit.crmd.test_node_on_loopback import Node, shell, wait_for
+from tests.unit.crmd.daemon.test_node_on_loopback import Node, shell, wait_for
 
 pytestmark = pytest.mark.slow
 

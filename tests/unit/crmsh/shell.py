@@ -6,8 +6,8 @@ import io
 from dataclasses import dataclass
 from pathlib import Path
 
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from manage.cib_backend import FileBackend
 

@@ -29,8 +29,8 @@ from crmd.messages import (
 )
 from crmd.serving import dry_runs
 from crmd.wire import decode_request, encode
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from ipc import exit_codes
 from lab.simulator.scripted_cluster import Stage

@@ -18,7 +18,7 @@ from host.adoption.pacemaker_control import read_sbd
 from host.adoption.preflight import Sbd, objections
 from manage.common.tool_error import Failure
 from manage.configuration.verify import verify, verify_cib
-from tests.unit.crmsh.test_adopting import CONF, DB, LINKS, theirs
+from tests.unit.crmsh.cluster.test_adopting import CONF, DB, LINKS, theirs
 
 HA_CF = "# ours\nlogfile /var/log/ha-log\nkeepalive 1\ndeadtime 7\ninitdead 20\nbcast eth0 eth1\nnode a b\n"
 ADDRESSES = {"a": ["10.0.0.1", "10.1.0.1"], "b": ["10.0.0.2", "10.1.0.2"]}

@@ -5,8 +5,9 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from crmsh.levels import cluster, cluster_restart
-from crmsh.levels.command_framework import CommandError
+from crmsh.levels import cluster
+from crmsh.levels.framework.command_framework import CommandError
+from crmsh.levels.operation import cluster_restart
 from heartbeat import command
 from heartbeat.file_changes import RingNow
 from host.restarting.risks import ClusterFacts, restart_risks

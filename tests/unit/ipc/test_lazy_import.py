@@ -61,5 +61,13 @@ def test_read_only_commands_load_no_modules_for_writes_or_remote_access(tmp_path
     )
     environment = {"CIB_file": str(tmp_path / "cib.xml"), "HOME": str(tmp_path)}
     done = subprocess.run([sys.executable, "-I", "-c", program], env=environment, capture_output=True, check=True)
-    never = {*needless.split(), "ssl", "hashlib", "subprocess", "tempfile", "cib.operations", "crmsh.levels.help"}
+    never = {
+        *needless.split(),
+        "ssl",
+        "hashlib",
+        "subprocess",
+        "tempfile",
+        "cib.operations",
+        "crmsh.levels.framework.help",
+    }
     assert never.isdisjoint(done.stderr.decode().split()), never.intersection(done.stderr.decode().split())

@@ -3,7 +3,7 @@
 `Command.changes` marks only the commands that accept --wait, so all other commands must be classified too.
 """
 
-from crmsh.levels.command_framework import Level, level_below
+from crmsh.levels.framework.command_framework import Level, level_below
 from crmsh.levels.root import LEVEL
 from host.commands import COMMANDS, DAEMONS
 from lab.sweep.steps import STEPS

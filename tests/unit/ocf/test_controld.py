@@ -1,4 +1,4 @@
-"""The DLM agent without kernel support. tests/lab/test_corosync_gfs2.py tests the real daemon."""
+"""The DLM agent without kernel support. tests/lab/services/test_corosync_gfs2.py tests the real daemon."""
 
 import shutil
 import subprocess

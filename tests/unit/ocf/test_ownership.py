@@ -1,6 +1,6 @@
 """The rules that distinguish the machine's objects from a resource's, with mocks in place of the kernel.
 
-tests/lab/test_agent_stops.py checks the same rules against a real kernel.
+tests/lab/agents/test_agent_stops.py checks the same rules against a real kernel.
 """
 
 import os

@@ -27,7 +27,7 @@ from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit, OperationStatus
 from tests.transcripts.pengine.clusters import read
-from tests.unit.crmd.test_health_monitor import Dc as HealthDc
+from tests.unit.crmd.monitoring.test_health_monitor import Dc as HealthDc
 from tests.unit.options.effect import Effect
 
 NODES = ("n1", "n2", "n3")

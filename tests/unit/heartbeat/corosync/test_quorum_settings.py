@@ -1,4 +1,4 @@
-"""How corosync.conf is interpreted. tests/lab/test_corosync_quorum.py checks the same tables against Corosync."""
+"""How corosync.conf is interpreted. tests/lab/stack/test_corosync_quorum.py checks the same tables against Corosync."""
 
 import pytest
 

@@ -12,7 +12,7 @@ from manage.actions.watchdog_fencing import refuse_loss_of_fencing, watchdog_pro
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure
 from tests.simulation.scripted_ring import cib
-from tests.unit.crmsh.test_corosync_level import crm
+from tests.unit.crmsh.cluster.test_corosync_level import crm
 from tests.unit.host.corosync.test_rollout import Members, added
 
 

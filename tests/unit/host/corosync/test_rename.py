@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 from lxml import etree
 
-from crmsh.levels import cluster_rename
+from crmsh.levels.setup import cluster_rename
 from heartbeat.config.corosync_conf import parse, with_value
 from tests.unit.host.corosync.test_rollout import Members
 

@@ -10,10 +10,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from crmsh.levels import cluster_init, cluster_join
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.dispatch import run_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
+from crmsh.levels.setup import cluster_init, cluster_join
 from host.joining.messages import File, Interface
 from manage.cib_backend import FileBackend
 

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from crmsh.levels.cluster_join import parse_endpoint
-from crmsh.levels.command_framework import CommandError
+from crmsh.levels.framework.command_framework import CommandError
+from crmsh.levels.setup.cluster_join import parse_endpoint
 from host.joining import member_admission
 from host.joining.initial_config import ha_cf
 from host.joining.interface_matching import interface_for, networks, offers, with_interface_names

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.levels import cluster_leave
+from crmsh.levels.setup import cluster_leave
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -8,10 +8,10 @@ import pytest
 
 from cib.document import Document
 from cib.typed_views.empty_cib import is_unconfigured
-from crmsh.levels import cluster_init, cluster_join
-from crmsh.levels.cluster_info import machine_setup
-from crmsh.levels.command_framework import ShellSession
-from crmsh.levels.unattended_setup import read_secret_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.operation.cluster_info import machine_setup
+from crmsh.levels.setup import cluster_init, cluster_join
+from crmsh.levels.setup.unattended_setup import read_secret_line
 from heartbeat.config.ha_cf import parse_ha_cf
 from host.joining.config_file_transfer import JoinFiles
 from host.joining.messages import File, Interface

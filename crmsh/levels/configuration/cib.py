@@ -1,0 +1,274 @@
+"""The `cib` level, which manages shadow CIBs."""
+
+from __future__ import annotations
+
+import secrets
+from datetime import UTC, datetime
+from pathlib import Path
+
+from msgspec import Struct
+
+from cib.disk.archived_versions import ArchivedCib, archived
+from cib.document import Document
+from cib.requests import Request
+from cib.tree.xml import Element, children, clone, parse_xml, to_line
+from cib.typed_views.empty_cib import empty_document
+from crmd.client import ClientError
+from crmd.messages import Divergence
+from crmsh.invocation.cib_selection import file_backend, live_backend, open_backend
+from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_names, shadow_path
+from crmsh.levels.framework.autocommit import FORCE_WORDS
+from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.levels.framework.dry_run import dry_run_backend_for
+from crmsh.levels.framework.json_documents import Diff, Names
+from crmsh.shell.dry_run_backend import DryRunBackend
+from ipc.files.atomic_write import read_whole
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integer_parsing import is_number
+from manage.cib_backend import Backend, BackendError
+from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
+from manage.configuration.sections import configuration_in
+from manage.configuration.undeclared_values import keep_cluster_state
+from manage.configuration.working_copy import WorkingCopy
+from manage.text_diff import configuration_differences
+
+LIVE, UNNAMED = "live", "tmp"
+ARCHIVES_SHOWN = 10
+"""The default number of archived configurations to list."""
+
+
+class ConflictingCopies(Struct, frozen=True):
+    """This node's conflicting copies of the configuration."""
+
+    divergences: tuple[Divergence, ...]
+
+
+class Archives(Struct, frozen=True):
+    """This node's archived configurations, newest first."""
+
+    archives: list[ArchivedCib]
+
+
+def _existing(session: ShellSession, name: str) -> Path:
+    path = shadow_path(session.own_shadows.get(name, name))
+    if not path.exists():
+        raise CommandError(f"there is no shadow CIB '{name}'{did_you_mean(name, shadow_names())}")
+    return path
+
+
+def _path_to_overwrite(session: ShellSession, name: str) -> Path:
+    """Return the path of a shadow CIB that is about to be deleted or overwritten.
+
+    In a dry run, reject any shadow CIB other than the session's own temporary copies.
+    """
+    if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
+        raise CommandError(f"--dry-run: the shadow CIB '{name}' was not changed")
+    return _existing(session, name)
+
+
+def _active() -> Backend:
+    """Return the CIB that shadow CIBs are copied from and committed to."""
+    return open_backend(LIVE)
+
+
+def _switch(session: ShellSession, name: str) -> None:
+    session.drop_copy()
+    backend = open_backend(session.own_shadows.get(name, name))
+    session.backend = session.dry_runs.get(backend.name, backend)
+
+
+def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
+    """Write a shadow CIB and switch to it. With `is_own`, it is deleted when the session ends."""
+    if not name or name == LIVE or "/" in name:
+        raise CommandError(f"invalid shadow CIB name '{name}': it must not be empty, contain '/' or be '{LIVE}'")
+    try:
+        make_shadow_directory()
+    except OSError as error:
+        raise CommandError(f"cannot create {shadow_path(name).parent}: {error.strerror}") from None
+    if is_own or session.dry_run:
+        session.own_shadows.setdefault(name, f"{name}-{secrets.token_hex(4)}")
+    file_backend(str(shadow_path(session.own_shadows.get(name, name)))).write(data)
+    session.dry_runs.pop(session.own_shadows.get(name, name), None)
+    _switch(session, name)
+
+
+def new(session: ShellSession, arguments: list[str]) -> None:
+    """Create a shadow CIB and switch to it.
+
+    If no name is given, the shadow CIB is temporary and is deleted when crm exits. However, a one-shot `crm cib new`
+    keeps it.
+    """
+    words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
+    if len(words) > 1:
+        raise CommandError(f"new: unexpected argument '{words[1]}': expected one name, 'force' or 'empty'")
+    name, is_own = words[0] if words else UNNAMED, not words and not session.is_single
+    force = session.force or any(word in FORCE_WORDS for word in arguments)
+    if not is_own and shadow_path(session.own_shadows.get(name, name)).exists() and not force:
+        raise CommandError(f"the shadow CIB '{name}' exists: use force to replace it")
+    data = empty_document().to_bytes() if "empty" in arguments else session.backend.read()
+    _make(session, name, data, is_own=is_own)
+    session.info(f"{session.backend.name} shadow CIB created")
+
+
+def use(session: ShellSession, arguments: list[str]) -> None:
+    """Switch to a shadow CIB or to the live CIB."""
+    name = arguments[0] if arguments else LIVE
+    if name != LIVE:
+        _existing(session, name)
+        open_backend(session.own_shadows.get(name, name)).read()
+    _switch(session, name)
+
+
+def list_names(session: ShellSession, arguments: list[str]) -> None:
+    """List the shadow CIBs."""
+    names = shadow_names()
+    session.report(Names(names), "\n".join(names))
+
+
+def delete(session: ShellSession, arguments: list[str]) -> None:
+    """Remove shadow copies."""
+    for name in arguments:
+        if session.backend.name == session.own_shadows.get(name, name):
+            raise CommandError(f"'{name}' is in use: run 'cib use live' first")
+        _path_to_overwrite(session, name).unlink()
+
+
+def reset(session: ShellSession, arguments: list[str]) -> None:
+    """Copy the live CIB into a shadow copy."""
+    name = arguments[0] if arguments else session.backend.name
+    file_backend(str(_path_to_overwrite(session, name))).write(_active().read())
+    if session.dry_runs.pop(session.own_shadows.get(name, name), None) is session.backend:
+        _switch(session, name)
+    session.drop_copy()
+
+
+def commit(session: ShellSession, arguments: list[str]) -> None:
+    """Write a shadow copy to the cluster."""
+    name = arguments[0] if arguments else session.backend.name
+    path, tried = _existing(session, name), session.dry_runs.get(session.own_shadows.get(name, name))
+    root = parse_xml(read_whole(path) if tried is None else tried.read())
+    configuration = next((child for child in children(root) if child.tag == "configuration"), None)
+    if configuration is None:
+        raise CommandError(f"the shadow CIB '{name}' has no configuration")
+    live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
+    if not _confirm_removed_resources(session, parse_xml(live.read()), configuration):
+        raise CommandError(f"'{name}' was not written")
+    copy = WorkingCopy(root, with_status=False)
+    # Read the CIB again, because the state may have changed while the user answered.
+    for warning in keep_cluster_state(configuration_in(parse_xml(live.read())), copy):
+        session.warning(warning)
+    request = Request(op="replace", section="configuration", xml=to_line(copy.root).encode())
+    try:
+        live.apply([request], session.force)
+    except BackendError as error:
+        raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
+    if isinstance(live, DryRunBackend):
+        session.report(*live.take_report())
+        return
+    session.info(f"committed '{name}' shadow CIB to the cluster")
+
+
+def _confirm_removed_resources(session: ShellSession, cib: Element, configuration: Element) -> bool:
+    """Ask for confirmation if the new `configuration` would delete running resources, and return whether to commit.
+
+    This modifies `cib`.
+    """
+    if not (names := removed_running_primitives(cib, configuration)):
+        return True
+    cib.replace(next(cib.iterfind("configuration")), clone(configuration))
+    fate = predict_removal(names, Document(cib))
+    # Default to yes: a script that prepared a shadow CIB intends the change.
+    agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
+    if agreed and fate.of_those_left:
+        session.warning(fate.of_those_left)
+    return agreed
+
+
+def diff(session: ShellSession, arguments: list[str]) -> None:
+    """Show the differences between the current shadow CIB and the live CIB."""
+    names = ("live", session.backend.name)
+    text = "\n".join(configuration_differences(_active().read(), session.backend.read(), names))
+    session.report(Diff(text), text)
+
+
+def divergences(session: ShellSession, arguments: list[str]) -> None:
+    """List the configurations that this node saved but did not use: versions that were superseded after a network
+    partition, and manual edits that were rejected.
+    """
+    try:
+        kept = live_backend().client().divergences()
+    except (BackendError, ClientError) as error:
+        raise CommandError(error.text, error.details, error.rc) from error
+    lines = []
+    for each in kept:
+        when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
+        # A manually edited or corrupt file has no version.
+        version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
+        lines.append(f"{each.path}: {version}saved {when}: {each.reason}")
+    session.report(ConflictingCopies(kept), "\n".join(lines))
+    if not kept:
+        session.info("this node has no conflicting copies of the configuration; other nodes keep their own copies")
+        return
+    session.info(
+        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+    )
+
+
+def archives(session: ShellSession, arguments: list[str]) -> None:
+    """List this node's archived configurations, newest first."""
+    directory = NodeDirectories.from_environment().cib
+    try:
+        found = archived(directory)
+    except OSError as error:
+        raise CommandError(f"cannot read the earlier versions in {directory}: {error.strerror}") from None
+    shown = list(found[: _count(arguments)])
+    lines = [
+        f"{each.path}: version {each.version}{', written ' if each.written else ''}{each.written}" for each in shown
+    ]
+    session.report(Archives(shown), "\n".join(lines))
+    session.info(
+        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+    )
+
+
+def _count(arguments: list[str]) -> int:
+    if not arguments:
+        return ARCHIVES_SHOWN
+    if not is_number(arguments[0]) or not int(arguments[0]):
+        raise CommandError(f"invalid number of versions '{arguments[0]}': expected 1 or more")
+    return int(arguments[0])
+
+
+def import_file(session: ShellSession, arguments: list[str]) -> None:
+    """Create a shadow CIB from a file, such as a scheduler input or an archived configuration."""
+    source = Path(arguments[0])
+    name = arguments[1] if len(arguments) > 1 else source.name.split(".")[0]
+    _make(session, name, read_file(str(source)))
+
+
+LEVEL = Level(
+    name="cib",
+    summary="manage shadow CIBs (trial copies of the configuration)",
+    commands=commands(
+        Command("new", new, "new [NAME] [force] [empty]", "create a shadow CIB and switch to it", example="new trial"),
+        Command("use", use, "use [NAME|live]", "switch to a shadow CIB or the live CIB", maximum=2,
+                arguments=("shadow",), example="use trial"),
+        Command("list", list_names, "list", "list the shadow CIBs", maximum=0),
+        Command("delete", delete, "delete NAME…", "delete shadow CIBs", minimum=1, arguments=("shadow",), repeat=True,
+                example="delete trial"),
+        Command("reset", reset, "reset [NAME]", "overwrite a shadow CIB with the live CIB", maximum=1,
+                arguments=("shadow",), example="reset trial"),
+        Command("commit", commit, "commit [NAME]", "apply a shadow CIB to the cluster", maximum=1,
+                arguments=("shadow",), example="commit trial"),
+        Command("diff", diff, "diff", "compare the current shadow CIB with the live CIB", maximum=0),
+        Command("divergences", divergences, "divergences", "list this node's conflicting copies of the configuration",
+                maximum=0),
+        Command("archives", archives, "archives [COUNT]", "list this node's earlier configurations", maximum=1,
+                example="archives 20"),
+        Command("import", import_file, "import FILE [NAME]", "create a shadow CIB from a file", minimum=1, maximum=2,
+                arguments=("file",), example="import /var/lib/pacekeeper/cib/cib-12.raw earlier"),
+    ),
+    below={"cibstatus": "crmsh.levels.configuration.cibstatus"},
+)  # fmt: skip

@@ -1,0 +1,154 @@
+"""`crm configure import`: convert a keepalived or cman configuration, preview it and commit it."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.tree.xml import to_line
+from crmsh.levels.configuration.configure_commit import report_problems, write_copy
+from crmsh.levels.configuration.generated_configuration import generated_configuration
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.confirmations import can_prompt
+from crmsh.shell.dry_run_backend import effects
+from ipc.size_limits import IMPORT_BYTES_MAX
+from manage.common.compression import read_file
+from manage.common.option_parser import REQUIRED, Option, UsageError, parse
+from manage.common.text_files import piped
+from manage.configuration.show import changed_objects, text_of
+from manage.importers import active_nodes
+from manage.importers.apply import apply_proposal, put_files, unmet_requirements
+from manage.importers.format_detection import propose
+from manage.importers.proposal import Place, Proposal, Source, format_preview_notes
+
+_OPTIONS = (Option("start-on", ("--start-on",), value=REQUIRED),)
+
+
+class ImportNote(Struct, frozen=True):
+    """A note on how a setting was imported."""
+
+    verdict: str
+    """`same`, `differs`, `no_counterpart`, or `to_do` for a manual step."""
+    place: Place | None
+    text: str
+
+
+class ImportNotes(Struct, frozen=True):
+    """The notes and files of an import."""
+
+    notes: list[ImportNote]
+    paths: list[str]
+    """The files that the import installs on all nodes."""
+
+
+def import_files(session: ShellSession, arguments: list[str]) -> None:
+    """Convert other cluster software's configuration files, print the result and commit it atomically.
+
+    On a terminal, ask for confirmation first.
+    """
+    if session.has_copy and session.copy.changed:
+        raise CommandError("cannot import while changes are pending: run 'commit' or 'refresh' first")
+    options = parse(_OPTIONS, arguments)
+    if not options.words:
+        raise UsageError("expected at least one file to import")
+    sources = [_source(word) for word in options.words]
+    session.drop_copy()
+    try:
+        proposal = propose(sources, session.copy)
+        apply_proposal(session.copy, proposal)
+        requested = active_nodes.requested_nodes(proposal.services, options.all("start-on"))
+        evidence = active_nodes.collect_evidence(proposal.services) if session.backend.live else {}
+        plan = active_nodes.plan_start(proposal.services, requested, evidence)
+        bans = active_nodes.ban_other_nodes(session.copy, proposal.services, plan)
+        proposal = replace(proposal, remarks=(*plan.notes, *proposal.remarks))
+        session.print_notices()
+        if session.json:
+            notes = [ImportNote(each.verdict.name.lower(), each.place, each.text) for each in proposal.remarks]
+            session.report(generated_configuration(session))
+            session.report(ImportNotes(notes, [str(file.path) for file in proposal.files]))
+        else:
+            session.out(_preview(session, proposal))
+        session.out_stream.flush()
+        if _commit(session, proposal, plan) and bans:
+            _finish_start(session, plan, bans)
+    finally:
+        session.drop_copy()
+
+
+def _source(word: str) -> Source:
+    node, equals, name = word.partition("=")
+    if not equals or "/" in node or os.path.exists(word):
+        node, name = "", word
+    return Source(name, piped(sys.stdin, IMPORT_BYTES_MAX) if name == "-" else read_file(name, IMPORT_BYTES_MAX), node)
+
+
+def _preview(session: ShellSession, proposal: Proposal) -> str:
+    copy = session.copy
+    text = text_of(copy, changed_objects(copy), session.style, session.obscured) + format_preview_notes(proposal)
+    return text + "#\n" + "".join(f"# {line}\n" for line in effects(to_line(copy.base).encode(), copy.text.encode()))
+
+
+def _check_node_requirements(session: ShellSession, proposal: Proposal, plan: active_nodes.StartPlan) -> None:
+    requirements = proposal.requirements if session.backend.live else ()
+    for line in plan.warnings:
+        session.warning(line)
+    if advisory := [each for each in requirements if each.is_advisory]:
+        for line in unmet_requirements(advisory):
+            session.warning(line)
+    lacking = unmet_requirements([each for each in requirements if not each.is_advisory]) if requirements else []
+    lacking += plan.problems
+    if lacking and not session.force:
+        text = "nothing was imported: the nodes are not ready ('crm -F' imports anyway)"
+        raise CommandError(text, tuple(f"  {line}" for line in lacking))
+    for line in lacking:
+        session.warning(line)
+
+
+def _commit(session: ShellSession, proposal: Proposal, plan: active_nodes.StartPlan) -> bool:
+    """Check and commit the import. Return False for a dry run, or if the user declines."""
+    failed = session.failed
+    if report_problems(session, since_base=True) and not session.force:
+        raise CommandError("nothing was imported: fix the errors, or use 'crm -F'")
+    session.failed = failed
+    _check_node_requirements(session, proposal, plan)
+    if not session.dry_run and (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
+        session.info("nothing was imported")
+        return False
+    if session.backend.live and not session.dry_run:
+        put_files(proposal.files, session.copy.member_names())
+        for service in (each for each in proposal.services if each.group in plan.nodes):
+            put_files(service.files, [plan.nodes[service.group]])
+    if proposal.files and not session.backend.live:
+        session.warning(
+            f"{session.backend.name} is not the live CIB, so the files listed above were not installed on any node"
+        )
+    count = len(changed_objects(session.copy))
+    write_copy(session, session.force)
+    session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")
+    return not session.dry_run
+
+
+def _finish_start(session: ShellSession, plan: active_nodes.StartPlan, bans: dict[str, list[str]]) -> None:
+    """Wait for the groups to start on their planned nodes, and then allow failover. Raises CommandError."""
+    advice = {
+        group: f"{group} can run only on {plan.nodes[group]} until you run 'crm resource clear {group}'"
+        for group in bans
+    }
+    if not session.backend.live:
+        for line in advice.values():
+            session.warning(line)
+        return
+    session.info(
+        f"waiting for {', '.join(bans)} to start. If you interrupt this, run 'crm resource clear GROUP' "
+        "to allow failover"
+    )
+    if stopped := active_nodes.lift_bans_after_start(session.backend, bans):
+        text = (
+            f"the configuration was imported, but {', '.join(stopped)} did not start within "
+            f"{active_nodes.START_LIMIT_S} seconds: run 'crm explain {stopped[0]}'"
+        )
+        raise CommandError(text, tuple(f"  {advice[group]}" for group in stopped))
+    session.info(f"{', '.join(bans)} started, and the temporary cli-ban constraints were removed")

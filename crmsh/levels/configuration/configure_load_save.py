@@ -1,0 +1,179 @@
+"""`crm configure load`, `save`, `edit` and `filter`, which handle the configuration as text."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from urllib.request import urlopen
+
+from cib.tree.xml import clone
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.json_documents import Text
+from crmsh.shell.editor_temp_files import save_masked, text_to_edit
+from crmsh.shell.external_programs import edit_file
+from ipc.files.limited_reading import read_limited
+from manage.common.atomic_files import write_atomically
+from manage.common.compression import read_file
+from manage.common.crm_syntax_errors import LanguageError
+from manage.common.text_files import is_xml, piped, text_of
+from manage.common.tool_error import Failure
+from manage.configuration.declared_file import DeclaredFile
+from manage.configuration.from_json import is_json
+from manage.configuration.load_files import configuration_of, load_configuration, load_xml, parse_text
+from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
+from manage.configuration.object_sort_order import as_loaded
+from manage.configuration.show import changed_objects, in_document_order, select, xml_of
+from manage.configuration.show import text_of as shown
+from manage.configuration.undeclared_values import UndeclaredValues
+from manage.language.parsed_objects import ConfigurationObject
+from manage.language.typo_warnings import warnings_for_object
+
+
+def load(session: ShellSession, arguments: list[str]) -> None:
+    """Load objects from a file, a URL or standard input into the working copy."""
+    words = list(arguments)
+    as_xml = bool(words) and words[0] == "xml"
+    if as_xml:
+        words.pop(0)
+    method = words.pop(0) if words and words[0] in ("replace", "update", "push") else "update"
+    if len(words) != 1:
+        raise CommandError("usage: load [xml] {replace|update|push} {FILE|URL|-}")
+    copy, name = session.copy, words[0]
+    data, before = read_source(name), clone(copy.root)
+    if as_xml or is_xml(data):
+        load_xml(copy, data, name, method)
+    elif is_json(text := text_of(data, name)):
+        load_configuration(copy, clone(DeclaredFile(data, name).build(copy.cib).root), method)
+    else:
+        _load_text(session, text, name, method)
+    values = UndeclaredValues(before, copy)
+    values.keep_for_load(is_update=method == "update")
+    session.print_notices()
+    for warning in values.warnings:
+        session.warning(warning)
+    for state in values.lost:
+        session.warning(f"this load removes or overrides {state.text} (see 'crm help configure apply')")
+
+
+def read_source(name: str) -> bytes:
+    """Return the content of a file, a URL or standard input. Raises Failure or OSError."""
+    if name == "-":
+        return piped(sys.stdin)
+    if not name.startswith(("http://", "https://", "ftp://")):
+        return read_file(name.removeprefix("file://"))
+    with urlopen(name, timeout=30) as reply:
+        data = read_limited(reply, name)
+        if getattr(reply, "length", None):
+            raise CommandError(f"the download of {name} is incomplete")
+    return data
+
+
+def _load_text(session: ShellSession, text: str, name: str, method: str) -> None:
+    entries = parse_text(text, name)
+    things = [entry.thing for entry in entries]
+    if not things and method != "update":
+        raise CommandError(f"{name} contains no objects; nothing was loaded (to empty the configuration, use 'erase')")
+    if not things:
+        session.warning(f"{name} contains no objects: nothing was loaded")
+        return
+    _print_warnings(session, things)
+    try:
+        load_objects(session.copy, things, method, [entry.remarks for entry in entries])
+    except LanguageError as error:
+        number = next((entry.line for entry in entries if entry.thing is error.about), 0)
+        raise CommandError(f"{name}:{number}: {error}; nothing was loaded", tuple(error.pointer())) from error
+
+
+def _print_warnings(session: ShellSession, things: list[ConfigurationObject]) -> None:
+    for thing in things:
+        for sentence in warnings_for_object(thing):
+            session.warning(sentence)
+
+
+def save(session: ShellSession, arguments: list[str]) -> None:
+    """Write objects to a file."""
+    words = list(arguments)
+    as_xml = words[0] == "xml"
+    if as_xml:
+        words.pop(0)
+    if not words:
+        raise CommandError("usage: save [xml] [ID…] FILE")
+    *terms, name = words
+    chosen = select(session.copy, terms)
+    ordered = as_loaded(in_document_order(session.copy, chosen))
+    text = xml_of(session.copy, chosen) if as_xml else shown(session.copy, ordered, obscure=())
+    if name == "-":
+        session.report(Text(text), text)
+        return
+    write_atomically(name, text.encode(), 0o600)
+
+
+def edit(session: ShellSession, arguments: list[str]) -> None:
+    """Change objects in an editor."""
+    before = _editable(session, arguments)
+    with text_to_edit(before, session.obscured) as name:
+        while True:
+            edit_file(name, session.preference("editor"))
+            with open(name, encoding="utf-8") as edited:  # reopen by name: the editor may have replaced the file
+                text = edited.read()
+            if text == before:
+                session.info("nothing was changed")
+                return
+            try:
+                _apply_edited_text(session, arguments, text)
+            except (Failure, LanguageError) as error:
+                pointer = error.pointer() if isinstance(error, LanguageError) else error.details
+                session.error(str(error), pointer)
+                if not session.confirm("Edit again?"):
+                    kept = save_masked(text, session.obscured)
+                    raise CommandError(f"the edited text was not applied; {kept}") from None
+                continue
+            return
+
+
+def _editable(session: ShellSession, arguments: list[str]) -> str:
+    if arguments and arguments[0] == "xml":
+        return xml_of(session.copy, select(session.copy, arguments[1:]))
+    return shown(session.copy, select(session.copy, arguments), obscure=())
+
+
+def _apply_edited_text(session: ShellSession, arguments: list[str], text: str) -> None:
+    if arguments and arguments[0] == "xml":
+        source = configuration_of(text.encode(), "the edited text")
+        if len(arguments) > 1:
+            update_from_xml(session.copy, source, select(session.copy, arguments[1:]))
+        else:
+            session.copy.replace_configuration(source)
+        session.print_notices()
+        return
+    entries = parse_text(text, "the edited text")
+    things = [entry.thing for entry in entries]
+    _print_warnings(session, things)
+    replace_objects(session.copy, select(session.copy, arguments), things, [entry.remarks for entry in entries])
+    session.print_notices()
+
+
+def save_rejected_changes(session: ShellSession, arguments: list[str]) -> None:
+    """Save the changed objects to a file after a rejected commit, so that they survive the end of the session."""
+    if changed := changed_objects(session.copy):
+        session.info(
+            f"your changes are not lost: {save_masked(shown(session.copy, changed, obscure=()), session.obscured)}"
+        )
+
+
+def filter_objects(session: ShellSession, arguments: list[str]) -> None:
+    """Pipe objects through a shell command and replace them with its output."""
+    program, *terms = arguments
+    before = _editable(session, terms)
+    done = subprocess.run(
+        program,
+        shell=True,
+        input=before,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode:
+        raise CommandError(f"'{program}' failed with exit status {done.returncode}", tuple(done.stderr.splitlines()))
+    if done.stdout != before:
+        _apply_edited_text(session, terms, done.stdout)

@@ -1,0 +1,78 @@
+"""`crm configure undo`, `redo` and `checkpoints`: revert edits or restore an earlier configuration."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.disk.archived_versions import ArchivedCib
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from ipc.files.node_directories import NodeDirectories
+from ipc.text.integer_parsing import is_number
+from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
+from manage.configuration.archived_versions import checkpoints as checkpoints_of
+
+CHECKPOINTS_SHOWN = 21
+"""The number of versions that `checkpoints` compares."""
+
+
+class Checkpoints(Struct, frozen=True):
+    """The earlier configuration versions, newest first."""
+
+    checkpoints: list[Checkpoint]
+
+
+def undo(session: ShellSession, arguments: list[str]) -> None:
+    """Undo the last change to the working copy or, if nothing is pending, the last commit."""
+    line = session.copy.undo()
+    if line:
+        session.info(f"undone: {line}")
+    elif session.backend.live and not session.copy.changed:
+        _load_version(session, _versions()[1])
+    else:
+        raise CommandError("there is nothing to undo")
+
+
+def redo(session: ShellSession, arguments: list[str]) -> None:
+    """Reapply the last change that was undone."""
+    line = session.copy.redo()
+    if not line:
+        raise CommandError("there is nothing to redo")
+    session.info(f"redone: {line}")
+
+
+def checkpoints(session: ShellSession, arguments: list[str]) -> None:
+    """List the earlier committed versions, or load one into the working copy."""
+    versions = _versions()
+    if arguments:
+        if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):
+            raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
+        _load_version(session, versions[int(arguments[0])])
+        return
+    found, lines = checkpoints_of(versions[:CHECKPOINTS_SHOWN]), []
+    for each in found:
+        listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
+        written = f", committed {each.written}" if each.written else ""
+        lines.append(
+            f"{each.number:>3}  version {each.version}{written}; the next commit changed: {listed or 'the CIB header'}"
+        )
+    session.report(Checkpoints(found), "\n".join(lines))
+    session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
+
+
+def _versions() -> tuple[ArchivedCib, ...]:
+    return read_archived_versions(NodeDirectories.from_environment().cib)
+
+
+def _load_version(session: ShellSession, version: ArchivedCib) -> None:
+    for warning in load_version(session.copy, version):
+        session.warning(warning)
+    session.print_notices()
+    if not session.copy.changed:
+        session.warning(
+            f"nothing was restored: version {version.version} equals the current configuration, apart from values "
+            "that the cluster maintains. Run 'crm configure checkpoints' to choose an earlier version"
+        )
+        return
+    session.info(
+        f"version {version.version} is now the working copy: run 'diff' to review it and 'commit' to restore it"
+    )

@@ -1,0 +1,283 @@
+"""The `script` level: wizards that generate a verified configuration from a few parameters."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any
+
+from msgspec import Struct, to_builtins
+
+from cib.tree.xml import to_line
+from crmsh.levels.configuration.configure_commit import report_problems, write_copy
+from crmsh.levels.configuration.generated_configuration import generated_configuration
+from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.framework.confirmations import can_prompt
+from crmsh.shell.completion_sources import REQUIRED, source
+from crmsh.shell.dry_run_backend import effects
+from ipc.lazy_import import on_demand
+from manage.common.option_parser import named_values
+from manage.configuration.sections import kind_of, object_id
+from manage.configuration.show import changed_objects, text_of
+from manage.wizards.apply import apply_wizard
+from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
+from manage.wizards.autodetect import with_detected_values
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
+from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
+
+if TYPE_CHECKING:
+    from crmsh.levels.operation import cluster_health
+else:
+    cluster_health = on_demand("crmsh.levels.operation.cluster_health")
+
+_LONGEST_DIALOG = 5
+"""The maximum number of attempts to answer one prompt."""
+
+
+class WizardReplies(Struct, frozen=True):
+    """The values that `crm script json` otherwise prints one per line, in crmsh's format."""
+
+    replies: list[dict[str, Any]]
+
+
+def list_wizards(session: ShellSession, arguments: list[str]) -> None:
+    """List the wizards, with or without their summaries."""
+    if arguments not in ([], ["all"], ["names"]):
+        raise CommandError(f"list: expected no argument, 'all' or 'names', not '{arguments[0]}'")
+    if session.json:
+        session.report(wizard_list())
+    else:
+        session.out("\n".join(names()) if arguments == ["names"] else list_text())
+
+
+def show(session: ShellSession, arguments: list[str]) -> None:
+    """Print a wizard's purpose, parameters and node preparation steps."""
+    name, *words = arguments
+    if len(words) == 1 and "=" not in words[0]:  # accept crmsh's `all`; everything is always shown
+        words = []
+    with wizard_errors(name):
+        wizard, given = find_wizard(name), named_values(words)
+        if session.json:
+            session.report(wizard_details(wizard, given))
+        else:
+            session.out(page_text(wizard, given))
+
+
+def find_wizard(name: str) -> Wizard:
+    """Return the named wizard. Raise CommandError if it does not exist."""
+    try:
+        return load(name)
+    except UnknownWizard as error:
+        raise CommandError(str(error)) from None
+
+
+def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str:
+    """Add the wizard's objects to a fresh working copy and return their text. Raise CommandError or LanguageError."""
+    session.drop_copy()
+    with wizard_errors(wizard.name):
+        filled = fill(wizard, with_detected_values(wizard.name, given), session.copy.node_names())
+        apply_wizard(session.copy, filled)
+    for doubt in filled.warnings():
+        session.warning(doubt)
+    return text_of(session.copy, changed_objects(session.copy), session.style)
+
+
+@contextmanager
+def wizard_errors(name: str) -> Iterator[None]:
+    """Convert a WizardError about invalid parameters into a CommandError."""
+    try:
+        yield
+    except WizardError as error:
+        if len(error.problems) == 1:
+            raise CommandError(f"{name}: {error.problems[0]}") from None
+        lines = tuple(f"  {problem}" for problem in error.problems)
+        raise CommandError(f"{name}: {len(lines)} parameters are invalid", lines) from None
+
+
+def verify(session: ShellSession, arguments: list[str]) -> None:
+    """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
+    wizard = find_wizard(arguments[0])
+    try:
+        text = prepare(session, wizard, named_values(arguments[1:]))
+        if not session.json:
+            session.out(text)
+        errors = report_problems(session, since_base=True)
+        if session.json:
+            session.report(generated_configuration(session))
+        else:
+            session.out(_effects(session))
+        if errors:
+            raise CommandError("this configuration has errors")
+    finally:
+        session.drop_copy()
+
+
+def _effects(session: ShellSession) -> str:
+    """Return the actions that the cluster would take after a commit.
+
+    They are formatted as comments, so that the wizard's output remains valid crm configuration.
+    """
+    return "\n".join(f"# {line}" for line in effects(to_line(session.copy.base).encode(), session.copy.text.encode()))
+
+
+def run(session: ShellSession, arguments: list[str]) -> None:
+    """Run a wizard and commit its configuration atomically."""
+    force = session.force or "force" in arguments
+    name, *words = [word for word in arguments if word != "force"] or [""]
+    if name == "health":
+        cluster_health.health(session, words)
+        return
+    wizard = find_wizard(name)
+    given = _ask_for_missing(session, wizard, named_values(words))
+    try:
+        text = prepare(session, wizard, given)
+        if report_problems(session, since_base=True) and not force:
+            raise CommandError("nothing was configured: fix the errors, or use force to commit despite them")
+        if session.interactive and not session.dry_run:
+            session.out(f"{text}{_effects(session)}")
+            if wizard.preparations:
+                session.info(f"the nodes must be prepared first: run 'crm script show {wizard.name}' for the steps")
+            if not session.confirm("Commit this configuration?"):
+                session.info("nothing was configured")
+                return
+        made = _made(session)
+        write_copy(session, force)
+        if not session.dry_run:
+            session.info(f"configured: {made}")
+    finally:
+        session.drop_copy()
+
+
+def _made(session: ShellSession) -> str:
+    return ", ".join(f"{kind_of(element)} {object_id(element)}" for element in changed_objects(session.copy))
+
+
+def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
+    """On a terminal, prompt for missing required parameters and for recommended optional components."""
+    missing = [s for s in all_parameters(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
+    if not missing or not can_prompt(session):
+        return given
+    session.info(f"{wizard.summary}. An empty answer cancels the wizard.")
+    answers = {**given, **{slot.name: _answer(session, slot) for slot in missing}}
+    for part in wizard.includes:
+        asked = [s for s in all_parameters(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
+        if part.if_missing and asked and (first := _answer(session, asked[0], may_be_empty=True)):
+            answers |= {asked[0].name: first, **{slot.name: _answer(session, slot) for slot in asked[1:]}}
+    return answers
+
+
+def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool = False) -> str:
+    assert session.ask is not None
+    example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
+    for _ in range(_LONGEST_DIALOG):
+        text = session.ask(f"{slot.parameter.summary}{example}{' (empty: none)' if may_be_empty else ''}: ").strip()
+        if not text and may_be_empty:
+            return ""
+        if not text:
+            break
+        problem = problem_of(slot, text, session.copy.node_names())
+        if not problem and slot.parameter.kind == "resource" and session.copy.find(text) is not None:
+            problem = f"the id '{text}' is in use: choose another"
+        if not problem:
+            return text
+        session.warning(problem)
+    raise CommandError(f"nothing was configured: {slot.name} is missing")
+
+
+def answer_json(session: ShellSession, arguments: list[str]) -> None:
+    """Run a wizard command given as JSON, and print one JSON value per line."""
+    try:
+        replies = _values(session, _request(arguments[0]))
+        session.report(WizardReplies(replies), "\n".join(json.dumps(value, sort_keys=True) for value in replies))
+    except CommandError as error:
+        reply = {"error": "\n".join([error.text, *error.details])}
+        session.report(WizardReplies([reply]), json.dumps(reply))
+        raise
+
+
+def _request(text: str) -> list[Any]:
+    expected = 'expected ["list"], ["show", NAME], ["verify", NAME, {PARAMETERS}] or ["run", NAME, {PARAMETERS}]'
+    try:
+        request = json.loads(text)
+    except ValueError as error:
+        raise CommandError(f"invalid JSON: {error}; {expected}") from None
+    match request:
+        case ["list"] | ["show", str()]:
+            return [*request]
+        case ["verify" | "run", str(), dict() as given] if all(
+            isinstance(value, str | int) for value in given.values()
+        ):
+            return [*request]
+    raise CommandError(expected)
+
+
+def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
+    if request[0] == "list":
+        return [to_builtins(each) for each in wizard_list().wizards]
+    wizard = find_wizard(request[1])
+    if request[0] == "show":
+        return [to_builtins(wizard_details(wizard, {}))]
+    given = {name: _text(value) for name, value in request[2].items()}
+    step = {"shortdesc": "Configure cluster resources"}
+    try:
+        text = prepare(session, wizard, given)
+        if report_problems(session, since_base=True):
+            raise CommandError("this configuration has errors")
+        if request[0] == "verify":
+            return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": text}]
+        write_copy(session, session.force)
+        return [{**step, "output": "", "rc": True}]
+    finally:
+        session.drop_copy()
+
+
+def _text(value: str | int) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def complete_parameters(session: ShellSession, before: list[str], text: str) -> list[Completion]:
+    """Complete a wizard name, a parameter that has not been given yet, or a parameter's value."""
+    if not before:
+        return source(session, "wizard")
+    if before[0] not in names():
+        return []
+    found = all_parameters(load(before[0]))
+    name, equals, _ = text.partition("=")
+    if equals:
+        return [Completion(f"{name}={value}") for slot in found if slot.name == name for value in _known(session, slot)]
+    given = {word.partition("=")[0] for word in before[1:]}
+    return [
+        Completion(f"{slot.name}=", (REQUIRED if slot.required else "") + slot.parameter.summary)
+        for slot in found
+        if slot.name not in given
+    ]
+
+
+def _known(session: ShellSession, slot: NamedParameter) -> list[str]:
+    match slot.parameter.kind:
+        case "boolean":
+            return ["yes", "no"]
+        case "node":
+            return session.copy.node_names()
+    return [value for value in (slot.parameter.example, slot.default) if value and "{" not in value]
+
+
+LEVEL = Level(
+    name="script",
+    summary="configure common services with wizards",
+    commands=commands(
+        Command("list", list_wizards, "list [all|names]", "list the wizards", maximum=1, arguments=("all|names",),
+                example="list"),
+        Command("show", show, "show NAME [PARAMETER=VALUE…]", "describe a wizard, its parameters and its prerequisites",
+                minimum=1, complete=complete_parameters, example="show virtual-ip"),
+        Command("verify", verify, "verify NAME [PARAMETER=VALUE…]", "preview a wizard's configuration and its effects",
+                minimum=1, complete=complete_parameters, example="verify virtual-ip id=vip ip=192.0.2.10"),
+        Command("run", run, "run NAME [PARAMETER=VALUE…] [force]", "run a wizard and commit its configuration",
+                minimum=1, changes=True, complete=complete_parameters,
+                example="run apache id=web virtual-ip:ip=192.0.2.10"),
+        Command("json", answer_json, "json '[COMMAND, NAME, {PARAMETERS}]'",
+                "run a wizard command with JSON input and output", minimum=1, maximum=1,
+                example="json '[\"show\", \"apache\"]'"),
+    ),
+)  # fmt: skip

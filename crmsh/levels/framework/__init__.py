@@ -1,0 +1,1 @@
+"""Command tables, dispatch, help and the behaviour that all commands share."""

@@ -1,0 +1,95 @@
+"""Resolve a partly typed line to a level or command, for completion, help and error highlighting."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from crmsh.levels.framework.command_framework import Command, Level, level_below
+from manage.language.keywords import KEYWORDS
+from manage.language.word_splitting import Word
+
+EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?")
+"""Commands that are available at every level."""
+
+
+class FoundCommand(Struct, frozen=True):
+    """The result of looking up the first words of a crm command line: a shell level, a command or a configuration
+    object type.
+    """
+
+    level: Level
+    command: Command | None = None
+    place: int = 0
+    """Index of the command name or object keyword. If there is none, the number of level names."""
+    everywhere: str = ""
+    """The command name, if the command is available at every level."""
+    keyword: str = ""
+    """The unabbreviated keyword, if the line defines a configuration object."""
+    unknown: bool = False
+    """Whether the word at `place` is not a command, level or object keyword."""
+
+    def object_words(self, words: list[Word]) -> list[Word]:
+        """Return the words of a line that define a configuration object.
+
+        An abbreviated keyword is expanded, for example to `primitive`.
+        """
+        first, *others = words[self.place :]
+        return [Word(self.keyword, first.start, first.end), *others]
+
+
+def find(level: Level, words: Sequence[str]) -> FoundCommand:
+    """Find the sublevel, command or configuration object type that a command line names, starting at the shell level
+    `level`.
+    """
+    for place, word in enumerate(words):
+        if word in EVERYWHERE and not (level.is_object and level.is_object(word)):
+            return FoundCommand(level, place=place, everywhere=word)
+        if level.is_object is not None and level.is_object(word) and word not in level.commands:
+            return FoundCommand(level, place=place, keyword=word)
+        name = resolve_name(level, word)
+        if name in level.commands:
+            return FoundCommand(level, level.commands[name], place)
+        below = level_below(level, name) if name else None
+        if below is None and (keyword := expand_keyword(level, word)):
+            return FoundCommand(level, place=place, keyword=keyword)
+        if below is None:
+            return FoundCommand(level, place=place, unknown=True)
+        level = below
+    return FoundCommand(level, place=len(words))
+
+
+def resolve_name(level: Level, word: str) -> str:
+    """Return the command or level that `word` names, or "".
+
+    Try an exact match, an alias, a unique prefix and a unique subsequence, in that order.
+    """
+    names = [*level.below, *level.commands]
+    if word in names:
+        return word
+    alias = next((command.name for command in level.commands.values() if word in command.aliases), "")
+    if alias:
+        return alias
+    for fits in (str.startswith, _is_subsequence):
+        found = [known for known in names if fits(known, word) and not known.startswith("_")]
+        if len(found) == 1:
+            return found[0]
+    return ""
+
+
+def expand_keyword(level: Level, word: str) -> str:
+    """Expand an abbreviated configuration keyword, such as `prim` for `primitive`.
+
+    Return "" if `word` is unknown, is ambiguous, or names a command.
+    """
+    if level.is_object is None or not word or resolve_name(level, word):
+        return ""
+    found = [known for known in KEYWORDS if known.startswith(word)]
+    return found[0] if len(found) == 1 else ""
+
+
+def _is_subsequence(known: str, letters: str) -> bool:
+    """Return whether `letters` occur in order in `known` and share its first letter, like `cfg` and `configure`."""
+    rest = iter(known)
+    return len(letters) > 1 and known[0] == letters[0] and all(letter in rest for letter in letters)

@@ -1,0 +1,1 @@
+"""Commands that check, restart, back up and drill a running cluster."""

@@ -1,0 +1,185 @@
+"""`crm cluster drill --move|--stop|--reset NODE`: the prompts and output of a live drill."""
+
+from __future__ import annotations
+
+import os
+import pwd
+import signal
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from types import FrameType
+
+import msgspec
+
+from cib.configuration import voteless_nodes, voters
+from crmd.client import names_server
+from crmd.incidents.records import Step
+from crmd.running_drill_record import KINDS, Kind
+from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, YES, CommandError, ShellSession
+from crmsh.levels.framework.confirmations import FORCE, can_prompt, require_live_cib
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.suggested_fix import advise
+from manage.common.tool_error import Failure
+from manage.drill.live import report, runner
+from manage.drill.live.report import Plan
+
+_USAGE = "drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]… [--json] [-y] [-F] [--dry-run]"
+COMMANDS_MAX = 32
+
+
+class _DrillOptions(msgspec.Struct):
+    kind: Kind
+    node: str
+    commands: list[str]
+    flags: list[str]
+
+
+def drill(session: ShellSession, arguments: list[str]) -> None:
+    """Check the preconditions, ask for confirmation, run the live drill and print its report."""
+    asked = _parse_arguments(arguments)
+    require_live_cib(session)
+    if not is_root_on_node():
+        raise CommandError("a live drill must be run as root on a cluster node", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
+    node = _known(session, asked.node)
+    plan = _prepared(session, asked, node)
+    is_tried = session.dry_run or any(word in DRY_RUN_OPTIONS for word in asked.flags)
+    (session.out_stream if is_tried else session.err_stream).write("\n".join(report.announcement(plan)) + "\n")
+    for sentence in plan.readiness.remarks:
+        session.warning(sentence)
+    if is_tried:
+        session.report(plan)
+        session.info("all preconditions for the drill are met; nothing was done")
+        return
+    if not (session.agree or session.force or any(word in (*YES, *FORCE) for word in asked.flags)):
+        if not _is_confirmed(session, node):
+            raise CommandError(f"nothing was done: type the full name of {node} at the prompt, or use -y")
+        plan = _require_same_prediction(plan, _prepared(session, asked, node))
+    _run_drill(session, plan, as_json="--json" in asked.flags)
+
+
+def is_root_on_node() -> bool:
+    """Return whether this process runs on a node, as root or as the daemons' user."""
+    return not names_server() and os.access(NodeDirectories.from_environment().state, os.W_OK)
+
+
+def _parse_arguments(arguments: list[str]) -> _DrillOptions:
+    steps: list[tuple[Kind, str]] = []
+    commands, flags, words = [], [], iter(arguments)
+    for word in words:
+        option, has_value, value = word.partition("=")
+        kind = next((each for each in KINDS if option == f"--{each}"), None)
+        if kind is not None or option == "--ask":
+            value = value if has_value else next(words, "")
+            if not value.strip() or value.startswith("-"):
+                raise CommandError(f"drill: {option} needs {'a node' if kind else 'a command'}: {_USAGE}")
+            if kind is not None:
+                steps.append((kind, value))
+            else:
+                commands.append(value)
+        elif word in ("--json", *YES, *FORCE, *DRY_RUN_OPTIONS):
+            flags.append(word)
+        else:
+            raise CommandError(f"drill: unknown argument '{word}': {_USAGE}")
+    if len(steps) != 1:
+        raise CommandError(f"drill: expected one of --move, --stop and --reset, with one node: {_USAGE}")
+    if len(commands) > COMMANDS_MAX:
+        raise CommandError(f"drill: --ask is given {len(commands)} times, expected {COMMANDS_MAX} at most")
+    return _DrillOptions(*steps[0], commands, flags)
+
+
+def _known(session: ShellSession, name: str) -> str:
+    document = session.backend.parsed()
+    known = [*voters(document), *voteless_nodes(document)]
+    found = next((each for each in known if each.lower() == name.lower()), None)
+    if found is None:
+        raise CommandError(f"drill: there is no node '{name}'{did_you_mean(name, known)}", rc=exit_codes.NO_SUCH)
+    return found
+
+
+def _prepared(session: ShellSession, asked: _DrillOptions, node: str) -> Plan:
+    plan = runner.prepare(session.backend, asked.kind, node, asked.commands, _user(), session.info)
+    if plan.objections:
+        raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in plan.objections))
+    if plan.readiness.unverified and not (session.force or any(word in FORCE for word in asked.flags)):
+        given = (*(word for command in asked.commands for word in ("--ask", command)), *asked.flags)
+        remedy = advise(
+            "Check the data yourself, then force the drill",
+            "crm cluster drill",
+            *(f"--{asked.kind}", node, *given, "--force"),
+            risk="Promoting an instance that is not in sync loses data.",
+        )
+        reasons = (*plan.readiness.unverified, remedy.text)
+        raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in reasons))
+    return plan
+
+
+def _is_confirmed(session: ShellSession, node: str) -> bool:
+    if session.decline or not can_prompt(session) or not session.interactive or session.ask is None:
+        return False
+    return session.ask("Type the name of the node to begin: ").strip() == node
+
+
+def _require_same_prediction(agreed: Plan, now: Plan) -> Plan:
+    """Check that the predicted effects of a live failure drill are still those that the user confirmed.
+
+    Return the current plan `now` if they are, otherwise raise CommandError.
+    """
+    then, later = (
+        {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)
+    )
+    if then != later:
+        raise CommandError(
+            "nothing was done: the cluster changed while waiting for confirmation, so the prediction is out of date"
+        )
+    return now
+
+
+def _run_drill(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
+    def print_step(step: Step) -> None:
+        with suppress(OSError):  # the terminal may have been connected through a virtual IP that moved
+            session.info(f"{time.strftime('%H:%M:%S', time.localtime(step.at // 1000))} {step.text}")
+
+    running = runner.Drill(plan, print_step)
+    with _signals(running.abort):
+        told = running.run()
+        try:
+            kept = f"the report was saved to {runner.save_report(told)}"
+        except (Failure, OSError) as error:
+            kept = f"the report could not be saved: {error}"
+    session.report(
+        told, msgspec.json.format(msgspec.json.encode(told)).decode() if as_json else "\n".join(report.lines(told))
+    )
+    session.out_stream.flush()
+    session.info(kept)
+    if told.troubles:
+        raise CommandError(f"the drill has failed: {told.troubles[0]}")
+
+
+@contextmanager
+def _signals(break_off: Callable[[str], None]) -> Iterator[None]:
+    """Handle signals during a drill.
+
+    SIGHUP is ignored. The first interrupt rolls the drill back; the second exits and leaves the rollback to the DC.
+    """
+
+    def interrupted(number: int, _: FrameType | None) -> None:
+        signal.signal(number, before[number])
+        break_off("the drill was cancelled by the user")
+
+    before = {int(each): signal.getsignal(each) for each in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)}
+    for number in before:
+        signal.signal(number, signal.SIG_IGN if number == signal.SIGHUP else interrupted)
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+
+
+def _user() -> str:
+    account = pwd.getpwuid(os.geteuid()).pw_name
+    person = os.environ.get("SUDO_USER", "")
+    return f"{person} as {account}" if person.isprintable() and person not in ("", account) else account

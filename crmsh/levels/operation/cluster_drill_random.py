@@ -1,0 +1,121 @@
+"""`crm cluster drill --random` and `--seed`: simulate the configuration under random faults."""
+
+from __future__ import annotations
+
+import os
+import re
+import secrets
+import time
+from contextlib import closing, suppress
+
+from msgspec import UNSET, UnsetType
+
+from crmd.client import names_server
+from crmsh.invocation.cib_selection import live_backend
+from crmsh.invocation.json_output import json_text
+from crmsh.invocation.shadow_copies import shadow_path
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from heartbeat.config.ha_cf import FILE_BYTES_MAX
+from host.corosync import local_corosync
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.common.tool_error import Failure
+from manage.drill import random_drill_output
+from manage.drill.forecast_inputs import Evidence, gather
+from manage.drill.random_drill import SEEDS, Tally, fencing_times, run_simulator
+from manage.drill.random_messages import Event, Played, Request
+
+OPTIONS = ("--random", "--seed")
+HOURS_MAX = 10_000
+
+
+class RandomDrill(Tally):
+    """The results of a random drill."""
+
+    chains: tuple[tuple[Event, ...], ...] | UnsetType = UNSET
+    """All events of the run, if a single seed was requested."""
+
+
+def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
+    """Simulate random failures and report the problems found. After Ctrl-C, report those found so far."""
+    hours, seed = _parse_arguments(arguments)
+    request = _request(session, hours, seed)
+    tally, last, is_whole = RandomDrill(seed), None, False
+    is_watched = session.err_stream.isatty() and hours > 0
+    try:
+        with suppress(KeyboardInterrupt), closing(run_simulator(request)) as answers:
+            for answer in answers:
+                tally.add(answer)
+                last = answer if isinstance(answer, Played) and not hours else None
+                if is_watched:
+                    _show(session, f"{min(100, int(tally.lasted_ms / hours / 36_000))} %: {len(tally.found)} found")
+            is_whole = True
+    finally:
+        if is_watched:
+            _show(session, "")
+    if last is not None:
+        tally.chains = last.chains
+    text = json_text(tally) if "--json" in arguments else "\n".join(random_drill_output.report(tally, last))
+    session.report(tally, text)
+    if tally.found:
+        raise CommandError(f"the drill found {len(tally.found)} problem{'s' * (len(tally.found) > 1)}")
+    if not is_whole:
+        raise CommandError("the drill was interrupted")
+    if not tally.faults:
+        raise CommandError("no service started in the simulation, so no fault was injected", rc=exit_codes.CONFIG)
+
+
+def _show(session: ShellSession, text: str) -> None:
+    session.err_stream.write(f"\r{text}\x1b[K")
+    session.err_stream.flush()
+
+
+def _parse_arguments(arguments: list[str]) -> tuple[float, int]:
+    """Return the number of hours to simulate and the first random seed. 0 hours means replaying only that seed."""
+    given: dict[str, str] = {}
+    words = iter(word for word in arguments if word != "--json")
+    for word in words:
+        option, has_value, value = word.partition("=")
+        if option not in OPTIONS or option in given:
+            text = f"drill: unexpected or repeated argument '{word}': expected --random HOURS, --seed NUMBER or --json"
+            raise CommandError(text)
+        given[option] = value if has_value else next(words, "")
+    hours, seed = given.get("--random"), given.get("--seed")
+    if hours is not None and not (re.fullmatch(r"[0-9]*\.?[0-9]+", hours) and 0 < float(hours) <= HOURS_MAX):
+        expected = f"a number of simulated hours, such as 24 or 0.5, up to {HOURS_MAX}"
+        raise CommandError(f"drill: --random '{hours}': expected {expected}")
+    if seed is not None and not re.fullmatch(r"[0-9]{1,18}", seed):
+        raise CommandError(
+            f"drill: --seed '{seed}': expected an integer, as printed with a finding of an earlier random drill"
+        )
+    return float(hours or 0), int(seed) if seed is not None else secrets.randbelow(SEEDS)
+
+
+def _request(session: ShellSession, hours: float, seed: int) -> Request:
+    cib = session.backend.parsed().to_bytes()
+    evidence = _history(session)
+    operations = tuple(each for starts in evidence.starts for each in starts.operations)
+    ha_cf, corosync_conf = b"", ""
+    if not names_server():
+        path = NodeDirectories.from_environment().config / "ha.cf"
+        try:
+            with suppress(FileNotFoundError, NotADirectoryError), path.open("rb") as file:
+                ha_cf = file.read(FILE_BYTES_MAX + 1)
+        except OSError as error:
+            raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
+        corosync_conf = local_corosync.read_text() if local_corosync.is_engine() else ""
+    return Request(cib, int(time.time()), seed, hours, ha_cf, corosync_conf, operations, fencing_times(evidence))
+
+
+def _history(session: ShellSession) -> Evidence:
+    """Return the timings recorded by the running cluster, for use in the simulation.
+
+    If the session works on a CIB file rather than the live CIB or a shadow CIB, return no timings, because the file may
+    describe another cluster.
+    """
+    if session.backend.live:
+        return gather(session.backend)
+    with suppress(Failure):
+        if os.path.exists(shadow_path(session.backend.name)):
+            return gather(live_backend())
+    return Evidence()

@@ -1,0 +1,58 @@
+"""`crm cluster health`: print the health findings as text or JSON."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from crmsh.invocation.json_output import json_text
+from crmsh.levels.fencing import sbd_health
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from host.health.runner import examine
+from ipc.lazy_import import on_demand
+from manage.status.health_check_results import CheckResult, check_results
+from manage.status.health_finding import WELL, WRONG, Finding
+from pengine.explain.availability_types import Service
+
+if TYPE_CHECKING:
+    from crmsh.levels.stack import knet_health
+else:
+    knet_health = on_demand("crmsh.levels.stack.knet_health")
+
+_QUIET = ("--quiet", "-q")
+
+
+class ClusterHealth(Struct, frozen=True):
+    """The state of the services and the results of the health checks."""
+
+    state: str
+    """The version of the CIB that was checked."""
+    services: list[Service]
+    findings: list[Finding]
+    checks: list[CheckResult]
+
+
+def health(session: ShellSession, arguments: list[str]) -> None:
+    """Report current problems and risks, each with its remedy."""
+    if arguments[:1] == ["sbd"]:
+        sbd_health.health(session, arguments[1:])
+        return
+    if arguments[:1] in (["knet"], ["sles16"]):
+        knet_health.health(session, arguments)
+        return
+    if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
+        raise CommandError(f"health: unknown argument '{unknown[0]}': expected --quiet or --json")
+    seen, found = examine(session.backend)
+    checks = check_results(found)
+    if any(word in _QUIET for word in arguments):
+        found = [each for each in found if each.level != WELL]
+    document = ClusterHealth(seen.summary.state, seen.services, found, checks)
+    lines = (finding.line(int(time.time())) for finding in found)
+    session.report(document, json_text(document) if "--json" in arguments else "\n".join(lines))
+    wrong = [each for each in found if each.level == WRONG]
+    if count := sum(not each.is_mending for each in wrong):
+        raise CommandError(f"{count} problem{'s' if count > 1 else ''} need{'' if count > 1 else 's'} attention")
+    if wrong:
+        raise CommandError("some services are unavailable; the cluster is recovering them")

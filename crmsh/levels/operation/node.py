@@ -1,0 +1,449 @@
+"""The node level: standby, maintenance, attributes, fencing, adding and removing nodes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from cib.configuration import fenceable_nodes, voteless_nodes
+from cib.tree.xml import Element, children, to_text
+from crmd.client import ClientError
+from crmsh.levels.framework.command_framework import Command, CommandError, Level, Run, ShellSession, commands
+from crmsh.levels.framework.confirmations import can_prompt
+from crmsh.levels.framework.json_documents import Names, Value
+from ipc.lazy_import import on_demand
+from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal, remove_node_everywhere
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.fence_node import request_fencing
+from manage.actions.nodes import (
+    Lifetime,
+    add_node,
+    change_attribute,
+    delete_attribute,
+    end_standby,
+    find_attribute,
+    node_element,
+    set_attribute,
+)
+from manage.cib_backend import own_name
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.queries import node_is_online
+
+if TYPE_CHECKING:
+    from crmsh.shell import value_completion
+else:
+    value_completion = on_demand("crmsh.shell.value_completion")
+
+
+class ConfiguredNode(Struct, frozen=True):
+    """A node with its permanent attributes. If several sets define a name, the first value is reported."""
+
+    name: str
+    id: str
+    type: str
+    """`member`, `remote` or `ping`."""
+    online: bool
+    attributes: dict[str, str]
+    utilization: dict[str, str]
+
+
+class ConfiguredNodes(Struct, frozen=True):
+    """The configured nodes."""
+
+    nodes: list[ConfiguredNode]
+
+
+def _with_command_errors(run: Run) -> Run:
+    """Wrap a command so that an ActionError becomes a CommandError."""
+
+    def guarded(session: ShellSession, arguments: list[str]) -> None:
+        try:
+            run(session, arguments)
+        except ActionError as error:
+            raise CommandError(error.text, rc=error.rc) from None
+
+    return guarded
+
+
+def show(session: ShellSession, arguments: list[str]) -> None:
+    """Print nodes and their attributes."""
+    copy = read_copy(session.backend)
+    nodes = [node_element(copy, name) for name in arguments or copy.all_node_names()]
+    described = [_described(copy, node) for node in nodes]
+    if session.json:
+        session.report(ConfiguredNodes(described))
+        return
+    for node, each in zip(nodes, described, strict=True):
+        session.out(f"{each.name}({each.id}): {each.type}{'' if each.online else '(offline)'}")
+        for content in children(node):
+            pairs = [pair for pair in children(content) if pair.tag == "nvpair"]
+            session.out("".join(f"\t{pair.get('name')}={pair.get('value')}\n" for pair in pairs))
+
+
+def _described(copy: WorkingCopy, node: Element) -> ConfiguredNode:
+    name, kind = node.get("uname", ""), node.get("type") or "member"
+    attributes, utilization = (
+        {pair.get("name", ""): pair.get("value", "") for pair in reversed(node.findall(f"{tag}/nvpair[@name]"))}
+        for tag in ("instance_attributes", "utilization")
+    )
+    return ConfiguredNode(name, node.get("id", ""), kind, node_is_online(copy.cib, name), attributes, utilization)
+
+
+def status(session: ShellSession, arguments: list[str]) -> None:
+    """Print the CIB's nodes section as XML."""
+    if session.json:
+        show(session, [])
+        return
+    copy = read_copy(session.backend)
+    for section in children(copy.root):
+        if section.tag == "nodes":
+            session.out(to_text(section))
+
+
+def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime]:
+    """Parse the arguments into node names (by default the local node) and a lifetime."""
+    lifetime: Lifetime = "forever"
+    names: list[str] = []
+    for word in words:
+        if word == "--all":
+            copy = read_copy(session.backend)
+            # Omit guest and bundle nodes: their resources stop and start with their host.
+            names += dict.fromkeys((*copy.node_names(), *fenceable_nodes(copy.document)))
+        elif word == "reboot":
+            lifetime = "reboot"
+        elif word != "forever":
+            names.append(word)
+    return names or [own_name(session.backend)], lifetime
+
+
+def standby(session: ShellSession, arguments: list[str]) -> None:
+    """Put nodes in standby."""
+    names, lifetime = _names(session, arguments)
+    copy = read_copy(session.backend)
+    for name in names:
+        node_element(copy, name)
+    for name in names:
+        if lifetime == "reboot" and not session.backend.live:
+            node = node_element(copy, name)
+            if find_attribute(copy, node, "standby", "reboot") is None and not _has_status(copy, node):
+                session.warning(
+                    f"'{name}' has no status in this CIB file, so standby with the lifetime 'reboot' has no effect"
+                )
+                continue
+        change_attribute(session.backend, name, "standby", "on", lifetime)
+
+
+def _has_status(copy: WorkingCopy, node: Element) -> bool:
+    return any(
+        state.get("uname") == node.get("uname")
+        for section in children(copy.cib) if section.tag == "status" for state in children(section)
+    )  # fmt: skip
+
+
+def online(session: ShellSession, arguments: list[str]) -> None:
+    """Take nodes out of standby."""
+    names, _ = _names(session, arguments)
+    for name in names:
+        if not end_standby(session.backend, name):
+            session.info(f"'{name}' is not in standby")
+
+
+def _maintenance(session: ShellSession, arguments: list[str], value: str) -> None:
+    for name in arguments or [own_name(session.backend)]:
+        if session.backend.live:
+            node_element(read_copy(session.backend), name)
+            change_attribute(session.backend, name, "maintenance", value, "forever")
+            continue
+
+        def change(copy: WorkingCopy, name: str = name) -> None:
+            set_attribute(copy, node_element(copy, name), "maintenance", value)
+
+        edit(session.backend, change)
+
+
+def maintenance(session: ShellSession, arguments: list[str]) -> None:
+    """Put a node in maintenance mode."""
+    _maintenance(session, arguments, "on")
+
+
+def ready(session: ShellSession, arguments: list[str]) -> None:
+    """Take a node out of maintenance mode."""
+    _maintenance(session, arguments, "off")
+
+
+def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
+    def run(session: ShellSession, arguments: list[str]) -> None:
+        if len(arguments) == 3 and arguments[1] == "set" and arguments[2].find("=") > 0:
+            arguments = [*arguments[:2], *arguments[2].split("=", 1)]
+        node, verb, name = arguments[:3]
+        scope = "status" if lifetime == "reboot" else "nodes"
+        if verb == "show":
+            copy = read_copy(session.backend)
+            place = find_attribute(copy, node_element(copy, node), name, lifetime, tag)
+            if place is None:
+                raise CommandError(f"node '{node}' has no attribute '{name}'")
+            session.report(Value(place.value), f"scope={scope}  name={name} value={place.value}")
+            return
+        if verb not in ("set", "delete") or (verb == "set") != (len(arguments) == 4):
+            raise CommandError("expected: NODE set NAME VALUE, NODE delete NAME or NODE show NAME")
+        value = arguments[3] if verb == "set" else None
+        if lifetime == "reboot" or (session.backend.live and tag == "instance_attributes"):
+            node_element(read_copy(session.backend), node)
+            change_attribute(session.backend, node, name, value, lifetime)
+            return
+        _change_permanent(session, node, name, value, tag)
+
+    return run
+
+
+def _change_permanent(session: ShellSession, node: str, name: str, value: str | None, tag: str) -> None:
+    done: list[str] = []
+
+    def change(copy: WorkingCopy) -> None:
+        element = node_element(copy, node)
+        if value is not None:
+            set_attribute(copy, element, name, value, tag)
+        elif (place := delete_attribute(copy, element, name, tag)) is not None:
+            done.append(f"Deleted nodes attribute: id={place.pair_id} name={name}")
+
+    edit(session.backend, change)
+    session.out("\n".join(done))
+
+
+def fence(session: ShellSession, arguments: list[str]) -> None:
+    """Fence a node now."""
+    name = arguments[0]
+    node_element(read_copy(session.backend), name)
+    can_prompt(session)
+    if not session.confirm(f"Fence node {name}: it will be powered off or reset. Continue?"):
+        raise CommandError(f"'{name}' was not fenced: confirm at the prompt, or use -F")
+    try:
+        request_fencing(session.backend.client(), name)
+    except ClientError as error:
+        raise CommandError(error.text, error.details, error.rc) from error
+    session.info(f"'{name}' was fenced")
+
+
+def clearstate(session: ShellSession, arguments: list[str]) -> None:
+    """Declare a node down without fencing it, after a confirmation."""
+    name = arguments[0] if arguments else own_name(session.backend)
+    can_prompt(session)
+    if not session.confirm(
+        f"If node {name} is still running, this can corrupt data. Have you verified that it is powered off?"
+    ):
+        raise CommandError(f"'{name}' was not declared down: confirm at the prompt, or use -F")
+    try:
+        session.backend.client().confirm_fenced(name)
+    except ClientError as error:
+        raise CommandError(error.text, error.details, error.rc) from error
+
+
+def add(session: ShellSession, arguments: list[str]) -> None:
+    """Add a node to the cluster configuration, which gives it a quorum vote."""
+    _check_new(session, arguments)
+
+    of_ring = dict(session.backend.client().state().node_ids) if session.backend.live else {}
+
+    def change(copy: WorkingCopy) -> None:
+        for name in arguments:
+            add_node(copy, name, str(of_ring.get(name, "")))
+
+    edit(session.backend, change, session.force)
+    session.info(f"{', '.join(arguments)}: added to the node list, with a vote")
+
+
+def _check_new(session: ShellSession, names: list[str]) -> None:
+    """Refuse to add nodes that have not joined the cluster yet, unless forced.
+
+    A configured node that is absent raises the quorum threshold, and is considered lost and fenced.
+    """
+    if not session.backend.live:
+        return
+    members = session.backend.client().state().members
+    voteless = voteless_nodes(session.backend.parsed())  # these are rejected later, even when forced
+    absent = ", ".join(name for name in names if name not in members and name not in voteless)
+    if not absent:
+        return
+    text = (
+        f"{absent} is not in the cluster yet: start heartbeat there first, with the same authkeys file "
+        "and with all nodes listed in ha.cf. The node joins without a quorum vote. Then run 'crm node "
+        "add' to give it one"
+    )
+    risk = (
+        "If added now, the node is considered lost: it is fenced if fencing is enabled, and configuration "
+        "changes may need --force"
+    )
+    if not session.force:
+        raise CommandError(text, (f"{risk} (--force adds it anyway)",))
+    session.warning(f"{text}. {risk}")
+
+
+def delete(session: ShellSession, arguments: list[str]) -> None:
+    """Remove offline nodes from the CIB."""
+    words = [word for word in arguments if word not in ("-f", "--force", "force")]
+    for name in words:
+        copy, is_forced = read_copy(session.backend), session.force or words != arguments
+        if name in voteless_nodes(copy.document) and name not in copy.member_names() and not is_forced:
+            raise CommandError(
+                f"node '{name}' is defined by a resource: stop and delete that resource first, or use --force"
+            )
+        if node_is_online(copy.cib, name) and not is_forced:
+            raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
+        if not is_forced:
+            check_node_is_down(session.backend, name)
+        elif released := confirm_forced_removal(session.backend, name):
+            session.warning(f"{name} is now considered powered off, so {', '.join(released)} may start elsewhere")
+        remove_node_everywhere(session.backend, name, session.force)
+        if session.backend.live and name in copy.member_names() and node_is_online(copy.cib, name):
+            session.info(f"{name} is still running: to stop a node and remove it permanently, use 'crm cluster remove'")
+
+
+def server(session: ShellSession, arguments: list[str]) -> None:
+    """Print the host names of nodes."""
+    names = arguments or read_copy(session.backend).node_names()
+    session.report(Names(names), "\n".join(names))
+
+
+_VALUE = ("node", "set|delete|show", "", "")
+LEVEL = Level(
+    name="node",
+    summary="manage nodes: standby, maintenance, attributes and fencing",
+    commands=commands(
+        Command(
+            "show",
+            _with_command_errors(show),
+            "show [NODE…]",
+            "show nodes and their attributes",
+            aliases=("list",),
+            arguments=("node",),
+            repeat=True,
+            example="show n1",
+        ),
+        Command("status", _with_command_errors(status), "status", "show the nodes as XML", example="status"),
+        Command(
+            "standby",
+            _with_command_errors(standby),
+            "standby [NODE…|--all] [reboot|forever]",
+            "move all resources off nodes",
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="standby n2",
+        ),
+        Command(
+            "online",
+            _with_command_errors(online),
+            "online [NODE…|--all]",
+            "take nodes out of standby",
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="online n2",
+        ),
+        Command(
+            "maintenance",
+            _with_command_errors(maintenance),
+            "maintenance [NODE]",
+            "put a node in maintenance mode",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="maintenance n2",
+        ),
+        Command(
+            "ready",
+            _with_command_errors(ready),
+            "ready [NODE]",
+            "take a node out of maintenance mode",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="ready n2",
+        ),
+        Command(
+            "attribute",
+            _with_command_errors(_attribute_command("instance_attributes", "forever")),
+            "attribute NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a permanent node attribute",
+            minimum=3,
+            maximum=4,
+            complete=value_completion.node_attribute,
+            changes=True,
+            example="attribute n1 set rack 4",
+        ),
+        Command(
+            "utilization",
+            _with_command_errors(_attribute_command("utilization", "forever")),
+            "utilization NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a node's capacity",
+            minimum=3,
+            maximum=4,
+            complete=value_completion.node_utilization,
+            changes=True,
+            example="utilization n1 set memory 4096",
+        ),
+        Command(
+            "status-attr",
+            _with_command_errors(_attribute_command("instance_attributes", "reboot")),
+            "status-attr NODE {set NAME VALUE|delete NAME|show NAME}",
+            "manage a transient node attribute",
+            minimum=3,
+            maximum=4,
+            arguments=_VALUE,
+            changes=True,
+            example="status-attr n1 show pingd",
+        ),
+        Command(
+            "fence",
+            _with_command_errors(fence),
+            "fence NODE",
+            "fence a node now",
+            minimum=1,
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="fence n2",
+        ),
+        Command(
+            "clearstate",
+            _with_command_errors(clearstate),
+            "clearstate [NODE]",
+            "declare a powered-off node down, without fencing it",
+            maximum=1,
+            arguments=("node",),
+            changes=True,
+            example="clearstate n2",
+        ),
+        Command(
+            "add",
+            _with_command_errors(add),
+            "add NODE…",
+            "give a new node a quorum vote",
+            minimum=1,
+            changes=True,
+            example="add n3",
+        ),
+        Command(
+            "delete",
+            _with_command_errors(delete),
+            "delete [--force] NODE…",
+            "remove offline nodes from the CIB",
+            aliases=("rm",),
+            minimum=1,
+            arguments=("node",),
+            repeat=True,
+            changes=True,
+            example="delete n3",
+        ),
+        Command(
+            "server",
+            _with_command_errors(server),
+            "server [NODE…]",
+            "show the host names of nodes",
+            arguments=("node",),
+            repeat=True,
+            example="server n1",
+        ),
+    ),
+)

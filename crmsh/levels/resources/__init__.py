@@ -1,0 +1,1 @@
+"""Commands that operate and inspect resources and their agents."""

@@ -1,0 +1,68 @@
+"""`crm resource param`, `meta` and `utilization`, which set, delete or show one value."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from crmsh.levels.framework.autocommit import edit_and_report
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.json_documents import Value
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.resource_parameters import Written, delete_parameter, find_resource, get_parameter, set_parameter
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
+
+
+def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
+    def run(session: ShellSession, arguments: list[str]) -> None:
+        resource, verb, name = arguments[:3]
+        if verb == "show":
+            value = get_parameter(find_resource(read_copy(session.backend), resource), tag, name)
+            if value is None:
+                session.info(f"'{name}' is not set directly on '{resource}'")
+            session.report(Value(value), value or "")
+            return
+        if verb not in ("set", "delete") or (verb == "set") != (len(arguments) == 4):
+            raise CommandError("expected: RSC set NAME VALUE, RSC delete NAME or RSC show NAME")
+
+        def change(copy: WorkingCopy) -> list[str]:
+            element = find_resource(copy, resource)
+            if verb == "delete":
+                written = delete_parameter(copy, element, tag, name)
+                if written is not None:
+                    done.append(f"Deleted '{resource}' option: id={written.pair_id} name={name}")
+            else:
+                written = set_parameter(copy, element, tag, name, arguments[3])
+                _validate_value(session, copy, written)
+                done.append(set_sentence(written))
+            return []
+
+        done: list[str] = []
+        edit_and_report(session, change)
+        session.out("\n".join(done))
+
+    return run
+
+
+def _validate_value(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
+    """Check a newly set resource value.
+
+    If it is invalid, so that the cluster would ignore it, raise ActionError. With -F, print a warning instead.
+    """
+    for report in verify(copy.document):
+        if report.id == written.pair_id and report.severity == "error" and not session.force:
+            raise ActionError(exit_codes.CONFIG, f"'{written.resource}': {report.text}")
+        if report.id == written.pair_id:
+            session.warning(f"'{written.resource}': {report.text}")
+
+
+def set_sentence(written: Written) -> str:
+    """Return the confirmation that Pacemaker's crm_resource prints after setting a value."""
+    inside = f" set={written.set_id}" if written.made else ""
+    return f"Set '{written.resource}' option: id={written.pair_id}{inside} name={written.name} value={written.value}"
+
+
+param = _value_command("instance_attributes")
+meta = _value_command("meta_attributes")
+utilization = _value_command("utilization")

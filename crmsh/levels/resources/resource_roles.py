@@ -1,0 +1,149 @@
+"""`crm resource` commands that set the target role, the managed state or maintenance mode."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from crmsh.levels.framework.autocommit import edit_and_report
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_progress import print_progress
+from ipc.lazy_import import on_demand
+from manage.actions.resource_parameters import set_meta_of
+from manage.actions.resource_roles import find_unmanaged, set_promotion
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.queries import active_nodes
+
+if TYPE_CHECKING:
+    from crmsh.levels.resources import resource_status
+    from manage.actions import resource_restart, safe_stop
+    from manage.configuration import predicted_actions
+else:
+    predicted_actions = on_demand("manage.configuration.predicted_actions")
+    resource_restart = on_demand("manage.actions.resource_restart")
+    resource_status = on_demand("crmsh.levels.resources.resource_status")
+    safe_stop = on_demand("manage.actions.safe_stop")
+
+
+def _may_remove(session: ShellSession, what: str) -> bool:
+    """Return whether to remove a child resource's meta attribute that conflicts with the value being set on its parent.
+
+    The `manage-children` preference decides this, possibly by asking the user.
+    """
+    manages = session.preference("manage-children")
+    return manages == "always" or (
+        manages == "ask" and session.confirm(f"{what} conflicts with this change. Remove it?", True)
+    )
+
+
+def _set_meta(
+    session: ShellSession,
+    words: list[str],
+    attribute: str,
+    value: str,
+    check: Callable[[WorkingCopy, list[str]], None] | None = None,
+) -> list[str]:
+    """Set a meta attribute on resources and tags, and return the resources. `check` may reject the change."""
+    names: list[str] = []
+
+    def change(copy: WorkingCopy) -> list[str]:
+        names[:] = [name for word in words for name in _resources_named(copy, word)]
+        may_remove = partial(_may_remove, session)
+        notices = [sentence for name in names for sentence in set_meta_of(copy, name, attribute, value, may_remove)]
+        if check is not None:
+            check(copy, names)
+        return notices
+
+    edit_and_report(session, change, with_status=check is not None)
+    return names
+
+
+def _resources_named(copy: WorkingCopy, word: str) -> list[str]:
+    element = copy.find(word)
+    if element is None or element.tag != "tag":
+        return [word]
+    return [each.get("id", "") for each in element.iterchildren("obj_ref")]
+
+
+def start(session: ShellSession, arguments: list[str]) -> None:
+    """Set the target role of resources to Started."""
+    _warn_if_unmanaged(session, _set_meta(session, arguments, "target-role", "Started"), "start")
+
+
+def _warn_if_unmanaged(session: ShellSession, names: list[str], verb: str) -> None:
+    for found in find_unmanaged(session.backend, names):
+        session.warning(f"'{found.resource}' will not {verb} now: {found.text}")
+
+
+def stop(session: ShellSession, arguments: list[str]) -> None:
+    """Set the target role of resources to Stopped."""
+    words = [word for word in arguments if word not in ("--safe", "--allow-moves")]
+    is_safe, allow_moves = "--safe" in arguments, "--allow-moves" in arguments
+    if not words or (allow_moves and not is_safe):
+        raise CommandError("usage: stop [--safe [--allow-moves]] RSC…")
+    check = partial(safe_stop.reject_side_effects, session.backend, allow_moves=allow_moves) if is_safe else None
+    _warn_if_unmanaged(session, _set_meta(session, words, "target-role", "Stopped", check), "stop")
+
+
+def restart(session: ShellSession, arguments: list[str]) -> None:
+    """Stop resources, wait until they have stopped, and restore their previous target role."""
+    resource_restart.restart(
+        session.backend,
+        arguments,
+        partial(print_progress, session),
+        force=session.force,
+        may_remove=partial(_may_remove, session),
+    )
+    resource_status.locate(session, arguments)
+    data = session.backend.parsed()
+    cib = data.root
+    for name in arguments:
+        # the status does not record clone instance numbers
+        if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):
+            reason, *_ = predicted_actions.explanation_of(data, name)
+            raise CommandError(f"'{name}' does not run after its restart: {reason}")
+
+
+def _promotion(session: ShellSession, name: str, *, promoted: bool) -> None:
+    def change(copy: WorkingCopy) -> list[str]:
+        return set_promotion(copy, name, promoted=promoted, may_remove=partial(_may_remove, session))
+
+    edit_and_report(session, change)
+    session.out(
+        f"Set '{name}' option: id={name}-meta_attributes-target-role set={name}-meta_attributes"
+        f" name=target-role value={'Promoted' if promoted else 'Unpromoted'}"
+    )
+
+
+def promote(session: ShellSession, arguments: list[str]) -> None:
+    """Set the target role of a promotable clone to Promoted."""
+    _promotion(session, arguments[0], promoted=True)
+
+
+def demote(session: ShellSession, arguments: list[str]) -> None:
+    """Set the target role of a promotable clone to Unpromoted."""
+    _promotion(session, arguments[0], promoted=False)
+
+
+def manage(session: ShellSession, arguments: list[str]) -> None:
+    """Set is-managed=true on resources."""
+    names = _set_meta(session, arguments, "is-managed", "true")
+    for found in find_unmanaged(session.backend, names):
+        session.warning(f"is-managed was set, but the cluster still does not manage '{found.resource}': {found.text}")
+
+
+def unmanage(session: ShellSession, arguments: list[str]) -> None:
+    """Set is-managed=false on resources."""
+    _set_meta(session, arguments, "is-managed", "false")
+
+
+def maintenance(session: ShellSession, arguments: list[str]) -> None:
+    """Enable or disable maintenance mode for one resource."""
+    word = arguments[1] if len(arguments) > 1 else "on"
+    if word not in ("on", "off", "true", "false"):
+        raise CommandError(f"maintenance: expected on or off, found '{word}'")
+    is_on = word in ("on", "true")
+    _set_meta(session, arguments[:1], "maintenance", "true" if is_on else "false")
+    for found in find_unmanaged(session.backend, arguments[:1]) if not is_on else ():
+        session.warning(f"the cluster still does not manage '{found.resource}': {found.text}")

@@ -1,0 +1,1 @@
+"""Commands that create a cluster, and add or remove nodes."""

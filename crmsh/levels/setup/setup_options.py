@@ -1,0 +1,99 @@
+"""The options that `crm cluster init` and `join` share."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Callable, Collection, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import TypeVar
+
+from crmsh.levels.framework.command_framework import YES, CommandError, ShellSession
+from crmsh.levels.framework.confirmations import FORCE, can_prompt
+from heartbeat.config.ha_cf_values import BadValue, node_name
+from host.joining.config_file_transfer import HA_CF, JoinFiles
+from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import chosen_node_name, host_name, stored_node_name
+from manage.actions.ssh_logins import SshLogins, ssh_logins
+from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.common.tool_error import format_os_error
+
+Value = TypeVar("Value")
+QUIET = ("-q", "--quiet")
+COMMON = (
+    Option("yes", YES),
+    Option("force", FORCE),
+    Option("quiet", QUIET),
+    Option("agent", ("--use-ssh-agent",)),
+    Option("no_agent", ("--no-use-ssh-agent",)),
+)
+INTERFACE = Option("interface", ("-i", "--interface"), value=REQUIRED)
+NODE_NAME = Option("node_name", ("--node-name",), value=REQUIRED)
+
+
+def reject_empty_values(command: str, known: Collection[Option], options: Parsed) -> None:
+    """Raise CommandError if a value is blank, as from an unset shell variable."""
+    for option in known:
+        if option.value == REQUIRED and not all(map(str.strip, options.all(option.key))):
+            raise CommandError(f"{command}: {option.names[0]} needs a value")
+
+
+def reject_options(command: str, unusable: Collection[Option], options: Parsed, context: str) -> None:
+    """Raise CommandError if one of the `unusable` options was given."""
+    for option in unusable:
+        if options.has(option.key):
+            raise CommandError(f"{command}: {option.names[0]} cannot be used with {context}")
+
+
+def converted(option: str, word: str, convert: Callable[[str], Value]) -> Value:
+    """Return the converted value of an option. Raise CommandError if `convert` raises BadValue."""
+    try:
+        return convert(word)
+    except BadValue as error:
+        raise CommandError(f"{option} '{word}': expected {error.expected}") from None
+
+
+def name_for_setup(options: Parsed) -> AbstractContextManager[None]:
+    """Select the local node's name for an `init` or `join`. Raises CommandError.
+
+    A new setup ignores the stored name, which may come from the machine that this one was cloned from. A repeated or
+    interrupted setup keeps it.
+    """
+    directories = NodeDirectories.from_environment()
+    given = converted("--node-name", options.get("node_name"), node_name) if options.has("node_name") else ""
+    is_repeated = options.has("if_needed") and (directories.config / HA_CF).exists()
+    stored = stored_node_name(directories)
+    if is_repeated and stored and given not in ("", stored):
+        raise CommandError(
+            f"--node-name '{given}': this machine is already the node {stored}: correct the option, or run "
+            "'crm cluster leave' first"
+        )
+    keeps_stored = stored and (is_repeated or JoinFiles(directories).is_open)
+    return chosen_node_name(given or (stored if keeps_stored else host_name()))
+
+
+def _require_access() -> None:
+    """Raise PermissionError if this user cannot set up the local node."""
+    config = NodeDirectories.from_environment().config
+    if os.geteuid() and not os.access(config if config.exists() else config.parent, os.W_OK):
+        raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(config))
+
+
+@contextmanager
+def applied(session: ShellSession, options: Parsed) -> Iterator[SshLogins]:
+    """Apply the `COMMON` options for one command, and provide its ssh connections."""
+    before = session.agree, session.force, session.quiet
+    session.agree |= options.has("yes")
+    session.force |= options.has("force")
+    session.quiet |= options.has("quiet")
+    try:
+        use_agent = not options.has("no_agent")
+        with ssh_logins(can_prompt=can_prompt(session), use_agent=use_agent, precondition=_require_access) as logins:
+            yield logins
+    except PermissionError as error:
+        if os.geteuid() == 0:
+            raise
+        text = f"setting up a node needs root privileges ({format_os_error(error)}): repeat the command with sudo"
+        raise CommandError(text) from None
+    finally:
+        session.agree, session.force, session.quiet = before

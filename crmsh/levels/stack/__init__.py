@@ -1,0 +1,1 @@
+"""Commands that configure or replace the cluster stack."""

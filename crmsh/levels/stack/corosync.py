@@ -1,0 +1,426 @@
+"""The `corosync` level, modelled on crmsh's: edit corosync.conf and show Corosync's status."""
+
+from __future__ import annotations
+
+import io
+import os
+import re
+import tempfile
+from collections.abc import Callable
+from contextlib import redirect_stdout, suppress
+from functools import wraps
+from pathlib import Path
+
+from msgspec import Struct
+
+from crmsh.levels import cluster
+from crmsh.levels.framework.command_framework import (
+    Command,
+    CommandError,
+    Completion,
+    Level,
+    Run,
+    ShellSession,
+    commands,
+)
+from crmsh.levels.framework.confirmations import require_live_cib
+from crmsh.levels.framework.json_documents import Diff, Text
+from crmsh.shell import external_programs
+from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_quorumtool
+from crmsh.tools.corosync_emulation import query_stack
+from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, with_value, without_value
+from heartbeat.config.ha_cf_values import BadValue, host, node_name
+from heartbeat.corosync import config_files
+from host.corosync import local_corosync, node_list
+from host.corosync.config_change_risks import Risk, file_risks
+from host.corosync.config_rollout import Rollout, refuse
+from host.health.link_status import Ring
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+from manage.text_diff import differences
+
+_SECTIONS = ("totem", "logging", "quorum", "nodelist", "system", "resources", "nozzle", "uidgid")
+_USUAL = (
+    "totem.token", "totem.consensus", "totem.cluster_name", "totem.link_mode", "quorum.two_node",
+    "quorum.wait_for_all", "quorum.last_man_standing", "quorum.auto_tie_breaker", "logging.debug",
+)  # fmt: skip
+_STATUS = {
+    "ring": ("corosync-cfgtool", "-s"),
+    "quorum": ("corosync-quorumtool", "-s"),
+    "qdevice": ("corosync-qdevice-tool", "-sv"),
+}
+_NO_QUORUM = 2
+"""Exit code with which corosync-quorumtool reports a valid status without quorum."""
+_LOG_BYTES_MAX = 4 << 20
+_FILE_S = 60.0
+_NEXT = "only this node's file was changed: to apply it, run 'crm corosync push', then 'crm corosync reload'"
+
+
+class CorosyncValues(Struct, frozen=True):
+    """All values at a path in the Corosync configuration."""
+
+    values: list[str]
+
+
+class StackStatus(Struct, frozen=True):
+    """The membership and links of the native stack."""
+
+    members: list[str]
+    quorate: bool
+    rings: list[Ring]
+
+
+def on_corosync(run: Run, without: Run | None = None) -> Run:
+    """Wrap a command that needs Corosync.
+
+    If the cluster uses the native stack instead, the wrapper calls the fallback command `without`, or raises
+    CommandError if there is no fallback.
+    """
+
+    @wraps(run)
+    def checked(session: ShellSession, arguments: list[str]) -> None:
+        require_live_cib(session)
+        if (NodeDirectories.from_environment().config / "ha.cf").exists() and not local_corosync.is_engine():
+            if without is not None:
+                without(session, arguments)
+                return
+            text = "this cluster does not use Corosync: links and nodes are configured in ha.cf"
+            raise CommandError(f"{text} (to distribute that file, run 'crm cluster copy /etc/ha.d/ha.cf')")
+        run(session, arguments)
+
+    return checked
+
+
+def _get_native(session: ShellSession, arguments: list[str]) -> None:
+    """Implement `crm corosync get` when the cluster runs without Corosync, by printing emulated corosync-cmapctl
+    values.
+
+    List indexes are omitted from the key, so `nodelist.node.name` matches every node's name.
+    """
+    values = corosync_cmapctl.values_of(query_stack()).items()
+    found = [each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]]
+    session.report(CorosyncValues(found), "\n".join(found))
+
+
+def _status_native(session: ShellSession, arguments: list[str]) -> None:
+    kind = arguments[0] if arguments else "ring"
+    if kind not in ("ring", "quorum"):
+        raise CommandError(f"status: '{kind}': expected ring or quorum, because this cluster does not use Corosync")
+    with redirect_stdout(io.StringIO()) as said:
+        code = (corosync_cfgtool if kind == "ring" else corosync_quorumtool).main(["-s"])
+    if session.json:
+        stack = query_stack()
+        session.report(StackStatus(stack.members, stack.status.quorum.quorate, stack.rings))
+    else:
+        session.out(said.getvalue())
+    if code and not (kind == "quorum" and code == _NO_QUORUM):
+        raise CommandError(f"{_STATUS[kind][0]} reported a problem")
+
+
+def _reload_native(session: ShellSession, arguments: list[str]) -> None:
+    if not session.dry_run:
+        for line in corosync_cfgtool.reload_files(session.backend.client()):
+            session.info(line)
+
+
+def show(session: ShellSession, arguments: list[str]) -> None:
+    """Print this node's corosync.conf."""
+    text = readable(local_corosync.read_text())
+    session.report(Text(text), text)
+
+
+def get(session: ShellSession, arguments: list[str]) -> None:
+    """Print all values at a dotted path in corosync.conf."""
+    found = [readable(value) for value in local_corosync.read_root().all(arguments[0])]
+    session.report(CorosyncValues(found), "\n".join(found))
+
+
+def set_value(session: ShellSession, arguments: list[str]) -> None:
+    """Set a value in corosync.conf. An empty value removes the setting."""
+    path, value, *rest = arguments
+    if (top := path.partition(".")[0]) not in _SECTIONS:
+        near = did_you_mean(top, _SECTIONS) or f"; valid sections: {', '.join(_SECTIONS)}"
+        raise CommandError(f"set: corosync.conf has no section '{top}'{near}")
+    if rest and not (value and rest[0].isascii() and rest[0].isdecimal() and len(rest[0]) < 9):
+        raise CommandError(
+            f"set: '{rest[0]}': expected a value followed by a section index (0 selects the first of several "
+            "sections with the same name)"
+        )
+    index = int(rest[0]) if rest else None
+    _change(session, lambda text: with_value(text, path, value, index) if value else without_value(text, path))
+
+
+def add_node(session: ShellSession, arguments: list[str]) -> None:
+    """Add a node to the node list in corosync.conf."""
+    try:
+        addresses = [host(word) for word in arguments[0].split(",")]
+        name = node_name(arguments[1]) if arguments[1:] else ""
+    except BadValue as error:
+        raise CommandError(f"add-node: '{error.value}': expected {error.expected}") from None
+    if not name and node_list.is_address(addresses[0]):
+        raise CommandError(f"add-node: give the node's name (its 'uname -n') after {addresses[0]}")
+
+    def added(text: str) -> str:
+        nodes = node_list.listed(parse(text))
+        links = list(nodes[0].addresses) if nodes and len(nodes[0].addresses) == len(addresses) else range(8)
+        return node_list.with_next_version(node_list.with_node(text, name, dict(zip(links, addresses, strict=False))))
+
+    _change(session, added)
+
+
+def del_node(session: ShellSession, arguments: list[str]) -> None:
+    """Remove a node from the node list in corosync.conf."""
+
+    def removed(text: str) -> str:
+        root, word = parse(text), arguments[0]
+        names = [node.name for node in node_list.listed(root)]
+        holder = node_list.holder_of(root, word)
+        if holder is None and word not in names:
+            raise BadConf(f"no node has the address or name '{word}'; known nodes: {', '.join(names) or 'none'}")
+        return node_list.with_next_version(node_list.without_node(text, word if holder is None else holder[0].name))
+
+    _change(session, removed)
+
+
+def edit(session: ShellSession, arguments: list[str]) -> None:
+    """Edit a copy of corosync.conf, and install it if Corosync accepts it."""
+    before = local_corosync.read_text()
+    with tempfile.NamedTemporaryFile(prefix="corosync-", suffix=".conf", delete=False) as copy:
+        copy.write(encoded(before))
+    external_programs.edit_file(copy.name, session.preference("editor"))
+    try:
+        if local_corosync.read_text() != before:
+            raise CommandError(f"{local_corosync.conf_path()} was changed by someone else while you were editing it")
+        _validate_and_write(session, before, config_files.read_conf(Path(copy.name)))
+    except Failure as error:
+        raise CommandError(error.text, (*error.details, f"  your version is saved in {copy.name}"), error.rc) from None
+    os.unlink(copy.name)
+
+
+def _change(session: ShellSession, change: Callable[[str], str]) -> None:
+    before = local_corosync.read_text()
+    with local_corosync.conf_errors_as_failure():
+        after = change(before)
+    _validate_and_write(session, before, after)
+
+
+def _validate_and_write(session: ShellSession, before: str, after: str, told: str = _NEXT) -> None:
+    """Validate and write corosync.conf.
+
+    Reject a file that Corosync cannot start with, unless the old file had the same errors.
+    """
+    if after == before:
+        return
+    with local_corosync.conf_errors_as_failure():
+        parse(after)
+    if said := config_files.validation_errors(encoded(after)):
+        if not session.force and said != config_files.validation_errors(encoded(before)):
+            text = "Corosync would reject the file, so nothing was changed ('crm -F' writes it anyway)"
+            raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
+        session.warning(f"Corosync will reject this file: {'; '.join(said)}")
+    if not session.force:
+        _refuse_new_risks(session, before, after)
+    if session.dry_run:
+        report_difference(session, before, after)
+        return
+    local_corosync.write_text(after)
+    if local_corosync.is_engine():
+        session.info(told)
+
+
+def report_difference(session: ShellSession, before: str, after: str) -> None:
+    """Print the change to corosync.conf as the result of a dry run."""
+    text = "\n".join(differences(readable(before), readable(after), ("now", "then"), context=1))
+    session.report(Diff(text), text)
+
+
+def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
+    """Reject a change to corosync.conf that introduces an unsafe setting.
+
+    Existing problems are allowed, so that the file can be repaired one value at a time.
+    """
+    cluster, known = _running_cluster(session), []
+    with suppress(Failure):
+        known = _risks(cluster, before)
+    refuse([risk for risk in _risks(cluster, after) if risk not in known], can_force=True)
+
+
+def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
+    with local_corosync.conf_errors_as_failure():
+        root = parse(text)
+        return [*file_risks(root), *(cluster.risks(root) if cluster else ())]
+
+
+def _running_cluster(session: ShellSession) -> Rollout | None:
+    """Return the object that rolls out corosync.conf changes, or None if Pacekeeper is not running here or
+    has no DC.
+    """
+    try:
+        return Rollout(session.backend.client()) if local_corosync.is_engine() else None
+    except Failure:
+        return None
+
+
+def _refuse_own_file(cluster: Rollout | None) -> None:
+    """Reject this node's corosync.conf if it is invalid or unsafe, before it takes effect on other nodes.
+
+    It may have been edited by hand.
+    """
+    text = local_corosync.read_text()
+    errors = [
+        Risk("startup", f"Corosync would not start: {line}") for line in config_files.validation_errors(encoded(text))
+    ]
+    refuse(errors or _risks(cluster, text), can_force=True)
+
+
+def status(session: ShellSession, arguments: list[str]) -> None:
+    """Print the ring, quorum or quorum device status, using Corosync's own tools."""
+    kind = arguments[0] if arguments else "ring"
+    if kind not in (*_STATUS, "qnetd"):
+        raise CommandError(f"status: '{kind}': expected {', '.join(_STATUS)} or qnetd")
+    root = local_corosync.read_root()
+    if kind in ("qdevice", "qnetd") and not root.below("quorum.device"):
+        raise CommandError("there is no quorum device: 'crm cluster init qdevice --qnetd-hostname HOST' sets one up")
+    if kind == "qnetd":
+        command = ["corosync-qnetd-tool", "-lv", "-c", root.get("totem.cluster_name")]
+        (ran,) = run_on([root.get("quorum.device.net.host")], command, _FILE_S, by_ssh=True)
+        session.report(Text(ran.out), ran.out)
+        if ran.code:
+            raise CommandError(
+                f"{ran.node}{'' if ran.reached else ' is unreachable over ssh'}: {command_error_text(ran)}"
+            )
+        return
+    name, *options = _STATUS[kind]
+    done = local_corosync.run_tool(name, options)
+    session.report(Text(done.stdout), done.stdout)
+    if done.returncode and not (kind == "quorum" and done.returncode == _NO_QUORUM):
+        raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'reported a problem'}")
+
+
+def reload(session: ShellSession, arguments: list[str]) -> None:
+    """Reload corosync.conf on all nodes."""
+    if not session.force:
+        _check_reload(session)
+    if not session.dry_run:
+        local_corosync.reload()
+        session.info("Corosync has reloaded its configuration on all nodes")
+
+
+def _check_reload(session: ShellSession) -> None:
+    """Reject an unsafe reload of corosync.conf.
+
+    The checks that compare nodes are skipped if the cluster is unreachable.
+    """
+    rollout = _running_cluster(session)
+    _refuse_own_file(rollout)
+    if rollout is None:
+        return
+    if rollout.with_different_conf:
+        text = f"corosync.conf differs on {', '.join(rollout.with_different_conf)}: run 'crm corosync push' first"
+        raise CommandError(f"{text} ('crm -F' reloads anyway)")
+    rollout.refuse_other_encryption()
+
+
+def log(session: ShellSession, arguments: list[str]) -> None:
+    """Print the end of Corosync's log file."""
+    name = local_corosync.read_root().get("logging.logfile")
+    if not name:
+        raise CommandError("logging.logfile is not set in corosync.conf: run 'journalctl -u corosync' to see the log")
+    try:
+        with open(name, "rb") as file:
+            begin = file.seek(max(0, os.fstat(file.fileno()).st_size - _LOG_BYTES_MAX))
+            data = file.read(_LOG_BYTES_MAX)
+    except OSError as error:
+        raise CommandError(f"cannot read {name}: {error.strerror}") from None
+    text = (data.partition(b"\n")[2] if begin else data).decode(errors="replace")
+    session.report(Text(text), text)
+
+
+def diff(session: ShellSession, arguments: list[str]) -> None:
+    """Compare this node's corosync.conf with the other nodes' copies."""
+    options = [word for word in arguments if word == "--checksum"]
+    if nodes := _others([word for word in arguments if word not in options], session):
+        cluster.compare_file(session, [str(local_corosync.conf_path()), *options, *nodes])
+
+
+def push(session: ShellSession, arguments: list[str]) -> None:
+    """Copy this node's corosync.conf to other nodes."""
+    local_corosync.read_root()
+    if not session.force:
+        _refuse_own_file(_running_cluster(session))
+    if (nodes := _others(arguments, session)) and not session.dry_run:
+        cluster.copy_file(session, [str(local_corosync.conf_path()), *nodes])
+
+
+def pull(session: ShellSession, arguments: list[str]) -> None:
+    """Replace this node's corosync.conf with another node's copy."""
+    (ran,) = run_on(arguments, ["cat", str(local_corosync.conf_path())], _FILE_S)
+    if ran.code:
+        raise CommandError(f"{ran.node}: {command_error_text(ran)}")
+    before = local_corosync.read_text() if local_corosync.conf_path().exists() else ""
+    _validate_and_write(session, before, ran.out, f"copied corosync.conf from {ran.node}")
+
+
+def _others(named: list[str], session: ShellSession) -> list[str]:
+    with local_corosync.conf_errors_as_failure():
+        nodes = [
+            name
+            for name in named or [node.name for node in node_list.listed(local_corosync.read_root())]
+            if not is_local_node(name)
+        ]
+    if not nodes:
+        session.info("there is no other node")
+    return nodes
+
+
+def _paths(session: ShellSession, before: list[str], begun: str) -> list[Completion]:
+    values: dict[str, str] = dict.fromkeys(_USUAL, "")
+    with suppress(Failure):
+        values |= {path: "" if path == "totem.key" else value for path, value in local_corosync.read_root().paths()}
+    return [] if before else [Completion(path, value) for path, value in values.items() if path.startswith(begun)]
+
+
+def _addresses(session: ShellSession, before: list[str], begun: str) -> list[Completion]:
+    with suppress(Failure, BadConf):
+        known = [
+            (word, node.name)
+            for node in node_list.listed(local_corosync.read_root())
+            for word in node.addresses.values()
+        ]
+        return [] if before else [Completion(word, name) for word, name in known if word.startswith(begun)]
+    return []
+
+
+LEVEL = Level(
+    name="corosync",
+    summary="manage Corosync, if it is the cluster stack",
+    commands=commands(
+        Command("show", on_corosync(show), "show", "show this node's corosync.conf", maximum=0),
+        Command("get", on_corosync(get, _get_native), "get PATH", "show a setting in corosync.conf", minimum=1,
+                maximum=1, complete=_paths, example="get nodelist.node.ring0_addr"),
+        Command("set", on_corosync(set_value), "set PATH VALUE [INDEX]", "change a setting in corosync.conf",
+                minimum=2, maximum=3, complete=_paths, example="set totem.token 5000"),
+        Command("edit", on_corosync(edit), "edit", "edit corosync.conf", maximum=0),
+        Command("add-node", on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to corosync.conf",
+                aliases=("add_node",), minimum=1, maximum=2, example="add-node 10.0.0.3 n3"),
+        Command("del-node", on_corosync(del_node), "del-node ADDRESS", "remove a node from corosync.conf",
+                aliases=("del_node",), minimum=1, maximum=1, complete=_addresses, example="del-node 10.0.0.3"),
+        Command("diff", on_corosync(diff), "diff [--checksum] [NODE…]",
+                "compare corosync.conf with the other nodes' copies", arguments=("node",), repeat=True,
+                example="diff n2"),
+        Command("push", on_corosync(push), "push [NODE…]", "copy corosync.conf to other nodes", arguments=("node",),
+                repeat=True, example="push n2"),
+        Command("pull", on_corosync(pull), "pull NODE", "copy corosync.conf from another node", minimum=1, maximum=1,
+                arguments=("node",), example="pull n1"),
+        Command("reload", on_corosync(reload, _reload_native), "reload", "reload corosync.conf on all nodes",
+                maximum=0),
+        Command("status", on_corosync(status, _status_native), "status [ring|quorum|qdevice|qnetd]",
+                "show the status of the links, quorum or quorum device", maximum=1,
+                arguments=("ring|quorum|qdevice|qnetd",), example="status quorum"),
+        Command("log", on_corosync(log), "log", "show the end of Corosync's log file", maximum=0),
+    ),
+    below={"link": "crmsh.levels.stack.corosync_link"},
+)  # fmt: skip

@@ -1,0 +1,17 @@
+"""The check of node names in `crm cluster check`."""
+
+import pytest
+
+from crmsh.levels.operation import cluster_check
+from heartbeat.file_changes import LinkNow, NodeNow
+from manage.status.health_finding import UNSEEN, WRONG
+
+
+@pytest.mark.parametrize(
+    ("reported", "levels"), [(("10.0.0.2", "192.0.2.2"), []), (("10.0.0.2", "192.0.2.7"), [WRONG]), ((), [UNSEEN])]
+)
+def test_name_may_resolve_to_an_address_outside_the_cluster_links(monkeypatch, reported, levels):
+    monkeypatch.setattr(cluster_check, "addresses_of", lambda _: ("192.0.2.2",))
+    monkeypatch.setattr(cluster_check, "addresses_by_node", lambda _, nodes: dict.fromkeys(nodes, reported))
+    peer = NodeNow("1", 0, (), (LinkNow("ucast eth1", "10.0.0.2", (), ()),))
+    assert [line.level for line in cluster_check.wrong_names(None, "n1", {"n2": peer})] == levels

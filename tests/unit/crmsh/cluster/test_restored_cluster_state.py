@@ -1,0 +1,125 @@
+"""Every way to restore an earlier configuration keeps the current state of the cluster and its agents."""
+
+from collections.abc import Callable
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from cib.tree.xml import parse_xml
+from console.actions.catalogue import Order
+from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, RollbackActions
+from crmsh.levels.configuration import configure_undo
+from manage.actions.undo import revert_change
+from manage.cib_backend import FileBackend
+from manage.configuration.working_copy import WorkingCopy
+from tests.unit.crmsh.configuration.test_apply import CLUSTER, DRBD, DRBD_FENCE
+from tests.unit.crmsh.shell import run
+
+Restore = Callable[[str, str], str]
+
+
+def cib_with(*lines: str, resources: str = DRBD) -> str:
+    copy = WorkingCopy(parse_xml(CLUSTER))
+    for line in (*resources.splitlines(), *lines):
+        copy.enter(line)
+    return copy.text
+
+
+def state(primary: str) -> list[str]:
+    if not primary:
+        return []
+    return [
+        DRBD_FENCE.format(primary),
+        f"node {primary} attributes master-disk=1001 db-data-status=LATEST",
+        f"property replication: db_REPL_INFO={primary}",
+    ]
+
+
+def values(cib: str) -> list[tuple[list[str], str, str]]:
+    found = parse_xml(cib).iter("nvpair", "expression")
+    return sorted((e.xpath("ancestor::*/@uname | ancestor::*/@rsc"), e.get("name", ""), e.get("value")) for e in found)
+
+
+@pytest.fixture
+def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path]:
+    """The paths of the archived and the current CIB."""
+    old, cib = tmp_path / "old.xml", tmp_path / "cib.xml"
+    monkeypatch.setenv("CIB_file", str(cib))
+    monkeypatch.setenv("CIB_shadow_dir", str(tmp_path))
+    monkeypatch.setattr(configure_undo, "_versions", lambda: [None, SimpleNamespace(path=str(old), version="0.1")])
+    return old, cib
+
+
+@pytest.fixture(
+    params=[
+        "configure checkpoints 1",
+        "configure load replace {}",
+        "configure load push {}",
+        "cib import {} old;cib commit old",
+        UNDO_VERSION,
+        ROLL_BACK,
+    ]
+)
+def restore(request: pytest.FixtureRequest, files: tuple[Path, Path]) -> Restore:
+    old, cib = files
+
+    def restored(earlier: str, current: str) -> str:
+        old.write_text(earlier)
+        cib.write_text(current)
+        if request.param in (UNDO_VERSION, ROLL_BACK):
+            actions, order = RollbackActions(), Order(request.param, "0.1")
+            version = SimpleNamespace(version="0.1", changed=[], skipped=False)
+            actions.keep("root", Documents(version, earlier, earlier if order.action == ROLL_BACK else current), [])
+            actions.kind(order, "root").work(FileBackend(str(cib)), order, print)
+        else:
+            ran = run(cib, *request.param.format(old).split(";"))
+            assert not ran.failed, ran.err
+        return cib.read_text()
+
+    return restored
+
+
+@pytest.mark.parametrize(("earlier", "current"), [("", "n1"), ("n2", "n1"), ("n2", "")])
+def test_only_the_administrators_settings_are_restored(restore: Restore, earlier: str, current: str) -> None:
+    restored = restore(cib_with(*state(earlier)), cib_with(*state(current), "node n1 attributes standby=on"))
+    assert values(restored) == values(cib_with(*state(current)))
+
+
+def test_the_standby_of_a_finished_rolling_restart_is_not_restored(restore: Restore) -> None:
+    earlier = cib_with("node n1 attributes rolling-restart=x", "node n2 attributes standby=yes")
+    assert values(restore(earlier, cib_with())) == values(cib_with())
+
+
+def test_a_node_that_was_added_later_keeps_its_state(restore: Restore) -> None:
+    current = cib_with("node far:remote attributes db-data-status=DISCONNECT")
+    assert values(restore(cib_with(), current)) == values(current)
+
+
+def test_the_drbd_constraint_follows_a_renamed_clone(restore: Restore) -> None:
+    restored = restore(cib_with(resources=DRBD.replace("disks", "mirror")), cib_with(*state("n1")))
+    assert (["mirror"], "", "n1") in values(restored)
+
+
+def test_the_drbd_constraint_is_deleted_and_restored_with_its_resource(restore: Restore) -> None:
+    fenced, without = cib_with(DRBD_FENCE.format("n1")), cib_with(resources=DRBD.partition("primitive disk")[0])
+    assert values(restore(fenced, without)) == values(fenced)
+    assert values(restore(without, fenced)) == values(without)
+
+
+def test_a_change_of_agent_state_alone_is_reported_as_not_undone(files: tuple[Path, Path]) -> None:
+    old, cib = files
+    old.write_text(cib_with("node n1 attributes master-disk=1 rack=a"))
+    cib.write_text(current := cib_with("node n1 attributes master-disk=2 rack=a", DRBD_FENCE.format("n1")))
+    assert "nothing was restored" in run(cib, "configure checkpoints 1").err
+    assert "Nothing is undone" in revert_change(FileBackend(str(cib)), old.read_bytes(), cib.read_bytes())[0]
+    assert cib.read_text() == current
+
+
+def test_load_update_warns_when_it_overrides_agent_state(files: tuple[Path, Path]) -> None:
+    old, cib = files
+    old.write_text("node n1 attributes master-disk=5")
+    cib.write_text(cib_with(*state("n1")))
+    ran = run(cib, f"configure load update {old}")
+    assert "overrides master-disk=1001 of n1" in ran.err
+    assert (["n1"], "master-disk", "5") in values(ran.cib)
