@@ -41,8 +41,8 @@ from crmd.messages import (
     FencingChecked,
     FilesChanged,
     FromBundle,
+    InspectNode,
     ListDivergences,
-    LookAround,
     Messaging,
     Metadata,
     Output,
@@ -317,12 +317,14 @@ class Client:
             except ClientError as error:  # Use an exit code that shows that the command did run.
                 raise ClientError(exit_codes.TRY_AGAIN, error.text, error.details) from error
 
-    def look_around(self, node: str, topic: str = "surroundings", question: bytes = b"") -> Output:
+    def inspect_node(self, node: str, topic: str = "surroundings", question: bytes = b"") -> Output:
         """Run a read-only health inspection on a cluster node, to find problems that resource monitors cannot detect.
 
         `topic` selects the inspection, and `question` is its input. Requires root.
         """
-        return self._ask(lambda n: LookAround(n, node, topic, question), Output)
+        return self._ask(lambda n: InspectNode(n, node, topic, question), Output)
+
+    look_around = inspect_node  # the released name
 
     def incidents(self, node: str, since_ms: int) -> bytes:
         """Return a member's records of the incidents that had not ended by `since_ms`. See `ReadIncidents`."""

@@ -104,7 +104,7 @@ from crmd.peer_messages import (
 from crmd.serving.requests import ToolWrite
 from crmd.states import FsaAction, FsaInput, State, StateMachine
 from crmd.timers import TimerOwner, Timers, timer_of
-from heartbeat.file_changes import FilesTaken
+from heartbeat.file_changes import ReloadResult
 from heartbeat.messages import (
     Delivered,
     HeartbeatToController,
@@ -384,7 +384,7 @@ class Controller:
                 member.cib.apply_settings(settings)
             case StopRequested(reason):
                 member.leaving.request(reason, now)
-            case FilesTaken():
+            case ReloadResult():
                 member.files.on_result(message, member.follower.term, member.local_replica.disk_failure)
             case Delivered(sender, view, payload):
                 self._delivered(sender, view, payload)

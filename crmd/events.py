@@ -17,7 +17,7 @@ from cib.configuration import MachineAddress
 from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
 from cib.replication.background_validation import BackgroundResult, BackgroundWork
-from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
+from crmd.messages import ClientReply, ClientRequest, ClusterState, NodeTask
 from crmd.peer_messages import StartStateSettled
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
@@ -241,7 +241,7 @@ class RunNodeTask(msgspec.Struct, frozen=True, tag=True):
 
     sender: str
     number: int
-    request: Errand
+    request: NodeTask
     asker: str
 
 

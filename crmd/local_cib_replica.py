@@ -39,7 +39,7 @@ from cib.requests import Request
 from crmd.dc.outbox import Purpose
 from crmd.events import CibPatched, CibReplaced
 from crmd.outbox import Outbox, SendToMembers
-from crmd.peer_messages import OfReplica, Term
+from crmd.peer_messages import ReplicaEnvelope, Term
 from crmd.recorded.cib_view import CibView
 from crmd.serving.requests import ToolWrite
 from heartbeat.messages import Quorum
@@ -230,7 +230,7 @@ class LocalReplica:
             match effect:
                 case SendTo(members, message):
                     if members:
-                        self._outbox.put(SendToMembers(members, OfReplica(message)))
+                        self._outbox.put(SendToMembers(members, ReplicaEnvelope(message)))
                 case Examine() | TryOut() | ReadDocument() | PatchCopy() | Persist() | Diverged():
                     self._outbox.put(effect)
                 case AdoptionEnded(ok):

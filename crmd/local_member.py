@@ -44,9 +44,9 @@ from crmd.member.reachability_probes import PING_TIMER, Pings
 from crmd.member.remote_connections import LINK_BEAT_TIMER, Connections
 from crmd.messages import (
     CheckFencing,
-    Errand,
     Failed,
     FenceHistory,
+    NodeTask,
     QueryDevices,
     QueryNode,
     QueryPrivate,
@@ -61,6 +61,7 @@ from crmd.peer_messages import (
     CibHere,
     Dampened,
     DcStatus,
+    FencerEnvelope,
     FetchCib,
     FilesOrder,
     ForgetOrder,
@@ -68,12 +69,11 @@ from crmd.peer_messages import (
     ForwardAnswer,
     JoinAck,
     LeaveOrder,
-    OfFencer,
-    OfReplica,
     Order,
     PrivateChanged,
     Reached,
     Recorded,
+    ReplicaEnvelope,
     StartStateSettled,
     ToRemote,
     TryToReach,
@@ -127,7 +127,7 @@ PartEffect = (
 
 ToMember = (
     Vote | FetchCib | JoinAck | DcStatus | PrivateChanged | Order | CancelOrder | ForgetOrder | LeaveOrder | FilesOrder
-    | Dampened | Recorded | OfReplica | OfFencer | ToRemote | TryToReach | Reached | StartStateSettled
+    | Dampened | Recorded | ReplicaEnvelope | FencerEnvelope | ToRemote | TryToReach | Reached | StartStateSettled
 )  # fmt: skip
 
 
@@ -434,7 +434,7 @@ class LocalMember:
                 self._outbox.send(sender, self.clients.read(number, request, user))
             case Forward(number, CheckFencing() as request):
                 self.fencing_checks.submit(sender, number, request, self.local_fencer.resets, now)
-            case Forward(number, request, _, asker) if isinstance(request, Errand):
+            case Forward(number, request, _, asker) if isinstance(request, NodeTask):
                 self._outbox.put(RunNodeTask(sender, number, request, asker))
             case ForwardAnswer(number) if number >= 0:
                 self.clients.on_reply(message)
@@ -486,9 +486,9 @@ class LocalMember:
                     self.files.handle_request(message)
             case Recorded(keys):
                 self.node.recorder.recorded(keys)
-            case OfReplica(inner):
+            case ReplicaEnvelope(inner):
                 self.local_replica.peer(sender, inner, now)
-            case OfFencer(inner):
+            case FencerEnvelope(inner):
                 self.local_fencer.peer(sender, inner, now)
             case _:
                 assert_never(message)

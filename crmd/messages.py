@@ -11,7 +11,7 @@ import msgspec
 from cib.access.user_permission_summary import Part
 from cib.requests import Request as CibRequest
 from cib.requests import Write
-from heartbeat.file_changes import FileChange, FilesTaken
+from heartbeat.file_changes import FileChange, ReloadResult
 from heartbeat.messages import Status
 from ipc.status_notices import Topic
 from stonith.messages import DeviceAnswer, FencingState
@@ -274,7 +274,7 @@ class ReadOutput(msgspec.Struct, frozen=True, tag=True):
     offset: int
 
 
-class LookAround(msgspec.Struct, frozen=True, tag=True):
+class InspectNode(msgspec.Struct, frozen=True, tag="LookAround"):
     """A request to run a read-only health inspection on a cluster node.
 
     The client must be root or the user that runs the cluster daemons. Answered with Output.
@@ -299,7 +299,7 @@ class ReadIncidents(msgspec.Struct, frozen=True, tag=True):
     since_ms: int
 
 
-Errand = RunCommand | ReadOutput | LookAround | ReadIncidents
+NodeTask = RunCommand | ReadOutput | InspectNode | ReadIncidents
 """A node task: a request that a member's I/O shell performs for a client on any node."""
 
 
@@ -365,7 +365,7 @@ ClientRequest = (
     | AskMessaging
     | AskDisks
     | AskOutline
-    | Errand
+    | NodeTask
 )
 
 
@@ -527,7 +527,7 @@ class NodeFiles(msgspec.Struct, frozen=True):
     """The result of changing ha.cf or authkeys on one member."""
 
     node: str
-    taken: FilesTaken
+    taken: ReloadResult
 
 
 class FilesChanged(msgspec.Struct, frozen=True, tag=True):
@@ -645,3 +645,8 @@ ClientReply = (
     | Outline
     | Output
 )
+
+
+# Released names
+Errand = NodeTask
+LookAround = InspectNode

@@ -16,7 +16,7 @@ from cib.configuration import MachineAddress
 from cib.replica_messages import ReplicaMessage, Settled
 from cib.replication.version_history import CommitMark, HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import Deaf, Member
 from ipc.node_options import StartState
 from ipc.status_notices import Topic
@@ -53,8 +53,8 @@ NODE_NUMBERS = "node-numbers"
 """Capability: assigns numeric node IDs and never reuses one."""
 PRIVATE_ATTRIBUTES = "private-attributes"
 """Capability: stores private attributes outside the CIB (`PrivateChanged`)."""
-ERRANDS = "errands"
-"""Capability: performs node tasks for clients on other nodes (`crmd.messages.Errand`)."""
+NODE_TASKS = "errands"
+"""Capability: performs node tasks for clients on other nodes (`crmd.messages.NodeTask`)."""
 REMOTE_NODES = "remote-nodes"
 """Capability: connects to remote nodes and runs agents in containers (`ToRemote`, `TryToReach`)."""
 DRILLS = "drills"
@@ -68,7 +68,7 @@ TRANSIENT_UTILIZATION = "transient-utilization"
 CLAIMS = "claims"
 """Capability: maintains the claim ledger as DC (`crmd.claims`)."""
 ABILITIES = (
-    LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS, REMOTE_NODES, DRILLS,
+    LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, NODE_TASKS, REMOTE_NODES, DRILLS,
     WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION, CLAIMS,
 )  # fmt: skip
 """The capabilities added since release 0.1.
@@ -394,7 +394,7 @@ class FilesAnswer(msgspec.Struct, frozen=True, tag=True):
     """Member to DC: the result of changing ha.cf or authkeys."""
 
     term: Term
-    taken: FilesTaken
+    taken: ReloadResult
 
 
 class RemoteState(msgspec.Struct, frozen=True, tag=True):
@@ -496,13 +496,13 @@ class Reached(msgspec.Struct, frozen=True, tag=True):
     node: str
 
 
-class OfReplica(msgspec.Struct, frozen=True, tag=True):
+class ReplicaEnvelope(msgspec.Struct, frozen=True, tag="OfReplica"):
     """A message between replicas of the CIB."""
 
     message: ReplicaMessage
 
 
-class OfFencer(msgspec.Struct, frozen=True, tag=True):
+class FencerEnvelope(msgspec.Struct, frozen=True, tag="OfFencer"):
     """A message between fencers."""
 
     message: FencerMessage
@@ -537,8 +537,8 @@ PeerMessage = (
     | ToRemote
     | TryToReach
     | Reached
-    | OfReplica
-    | OfFencer
+    | ReplicaEnvelope
+    | FencerEnvelope
 )
 
 
@@ -561,3 +561,9 @@ def decode(payload: bytes) -> PeerMessage:
         return _decode(payload)
     except msgspec.MsgspecError as error:
         raise PeerMessageError(f"invalid controller message: {error}") from error
+
+
+# Released names
+ERRANDS = NODE_TASKS
+OfFencer = FencerEnvelope
+OfReplica = ReplicaEnvelope

@@ -6,7 +6,7 @@ from typing import TypeVar
 
 import msgspec
 
-from heartbeat.file_changes import FilesTaken
+from heartbeat.file_changes import ReloadResult
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
@@ -24,12 +24,12 @@ class QueryFailed(Exception):
     """The cluster did not answer; the message gives the reason."""
 
 
-def member_trials(directories: NodeDirectories) -> dict[str, FilesTaken]:
+def member_trials(directories: NodeDirectories) -> dict[str, ReloadResult]:
     """Ask every member to check whether it could reload ha.cf and authkeys, without applying them.
 
     Return each member's result. Raises QueryFailed.
     """
-    return _query(directories, "trials", dict[str, FilesTaken]) or {}
+    return _query(directories, "trials", dict[str, ReloadResult]) or {}
 
 
 def restart_risks(directories: NodeDirectories) -> list[str]:

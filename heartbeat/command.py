@@ -20,7 +20,7 @@ from heartbeat import arbiter_command, systemd_unit
 from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.reload_diff import describe_reload
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.preflight_checks import check_all, check_node_options
 from heartbeat.realtime_scheduling import starved_ms
@@ -34,7 +34,7 @@ from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
-Answer = TypeVar("Answer", Status, Stopped, FilesTaken)
+Answer = TypeVar("Answer", Status, Stopped, ReloadResult)
 
 OK, FAILED, INVALID_ARGUMENT, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 2, 3, 4, 6
 NOTHING_TO_RELOAD = 7
@@ -641,7 +641,7 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=RELOAD_S_MAX) as connection:
             _send_request(connection, TakeFiles(force=options.force))
-            taken = _permitted(msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted))
+            taken = _permitted(msgspec.msgpack.decode(connection.receive(), type=ReloadResult | NotPermitted))
     except TimeoutError:
         _print_error(f"heartbeat: the daemon did not respond within {RELOAD_S_MAX:g} s; see its log for the result")
         return FAILED

@@ -70,7 +70,7 @@ class DropKeys(msgspec.Struct, frozen=True, tag=True):
 class SetTimes(msgspec.Struct, frozen=True, tag=True):
     """A request to apply a new keepalive and deadtime immediately.
 
-    Older releases do not support it, so send it only to members whose status includes `NodeNow.times`.
+    Older releases do not support it, so send it only to members whose status includes `NodeSnapshot.times`.
     """
 
     keepalive_ms: int
@@ -80,7 +80,7 @@ class SetTimes(msgspec.Struct, frozen=True, tag=True):
 class MeasureTimes(msgspec.Struct, frozen=True, tag=True):
     """A request to enable or disable latency measurements.
 
-    Older releases do not support it, so send it only to members whose status includes `NodeNow.times`.
+    Older releases do not support it, so send it only to members whose status includes `NodeSnapshot.times`.
     """
 
     on: bool
@@ -205,7 +205,7 @@ DeviceState = Literal["", "stopped", "withholds", "votes"]
 """The state of the quorum device: not configured, daemon not running, not voting for this node, or voting for it."""
 
 
-class RingNow(msgspec.Struct, frozen=True):
+class CorosyncSnapshot(msgspec.Struct, frozen=True):
     """A snapshot of a node's running Corosync and its configuration files."""
 
     trouble: str = ""
@@ -251,7 +251,7 @@ class Stall(msgspec.Struct, frozen=True):
     duration_ms: int
 
 
-class NodeNow(msgspec.Struct, frozen=True):
+class NodeSnapshot(msgspec.Struct, frozen=True):
     """A snapshot of a node's version, clock, links and daemons, which the health check compares across nodes."""
 
     version: str
@@ -271,7 +271,7 @@ class NodeNow(msgspec.Struct, frozen=True):
     """The IPv6 links, or None if the node or a relaying node runs a version without IPv6 support."""
     times: TimesNow | None = None
     """The timeouts and measurements, or None if the node or a relaying node runs an older version."""
-    ring: RingNow | None = None
+    ring: CorosyncSnapshot | None = None
     """The state of Corosync, or None if the node does not use it."""
     watchdog: WatchdogNow | None = None
     """The watchdog state, or None if the node or a relaying node runs an older version."""
@@ -308,7 +308,7 @@ class TakeFiles(msgspec.Struct, frozen=True, tag=True):
     """Whether to reload even if that disconnects the node or loses quorum."""
 
 
-class FilesTaken(msgspec.Struct, frozen=True, tag=True):
+class ReloadResult(msgspec.Struct, frozen=True, tag="FilesTaken"):
     """The result of a request to reload the configuration files."""
 
     number: int
@@ -320,7 +320,7 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
     """The changes that require a restart. Each begins with `DIRECTIVE: `, which released versions parse."""
     problems: tuple[str, ...] = ()
     keys: Keys | None = None
-    now: NodeNow | None = None
+    now: NodeSnapshot | None = None
     """A snapshot of the node, included only for a trial reload."""
     settings: tuple[Setting, ...] = ()
     """The cluster-wide settings, included only for a trial reload. Older versions omit them."""
@@ -339,3 +339,9 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
         configuration files have not changed since it loaded them.
         """
         return self.keys_in_force or (None if self.changes else self.keys)
+
+
+# Released names
+FilesTaken = ReloadResult
+NodeNow = NodeSnapshot
+RingNow = CorosyncSnapshot

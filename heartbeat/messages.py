@@ -5,7 +5,7 @@ from typing import Literal
 
 import msgspec
 
-from heartbeat.file_changes import FilesTaken, NarrowPath, RefusedSender, TakeFiles, WaitingLink
+from heartbeat.file_changes import NarrowPath, RefusedSender, ReloadResult, TakeFiles, WaitingLink
 from ipc.supervision import Attach, SupervisorToChild
 from ipc.time_units import Milliseconds
 
@@ -260,7 +260,7 @@ HeartbeatToController = (
     | SettingsChanged
     | LongPause
     | StopRequested
-    | FilesTaken
+    | ReloadResult
     | SupervisorToChild
 )
 

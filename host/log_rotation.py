@@ -11,7 +11,7 @@ import signal
 import msgspec
 
 from crmd.remote_access.remote_node_certificates import is_remote_machine
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.preflight_checks import running_status
 from host.joining import remoted_control
 from ipc import exit_codes
@@ -41,7 +41,7 @@ def _reopen_on_member(directories: NodeDirectories) -> None:
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=ANSWER_S_MAX) as connection:
             connection.send(msgspec.msgpack.encode(TakeFiles(trial=True)))
-            answer = msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted)
+            answer = msgspec.msgpack.decode(connection.receive(), type=ReloadResult | NotPermitted)
     except DaemonUnreachable:
         # Version 0.1.0 rejects the request and reports no `commands`. It has no reload: SIGHUP only reopens its logs.
         status = running_status(directories) if was_running else None

@@ -117,10 +117,10 @@ class Access:
             raise self.refusal("read any part of the CIB")
         return copy_.document
 
-    def refusal(self, deed: str) -> AccessDeniedError:
-        """Return the "permission denied" error for an action. `deed` describes the action as a verb phrase."""
+    def refusal(self, action: str) -> AccessDeniedError:
+        """Return the "permission denied" error for an action. `action` describes the action as a verb phrase."""
         return AccessDeniedError(
-            f"the ACLs do not allow user {self.subject.user} to {deed}",
+            f"the ACLs do not allow user {self.subject.user} to {action}",
             (
                 "to list this user's permissions, run as root: cibadmin --query --show-access --user "
                 f"{shlex.quote(self.subject.user)}",

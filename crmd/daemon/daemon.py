@@ -81,7 +81,7 @@ from crmd.incidents.storage import DIRECTORY as INCIDENTS
 from crmd.incidents.storage import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
-from crmd.messages import ClientRequest, Failed, LookAround, ReadIncidents
+from crmd.messages import ClientRequest, Failed, InspectNode, ReadIncidents
 from crmd.pacemaker_cib_mirror import open_store
 from crmd.peer_messages import StartStateSettled
 from crmd.remote_access.certificate_fetch import AuthorityFetch
@@ -358,7 +358,7 @@ class ControllerDaemon:
                 self._validation.put(effect)
             case RunNodeTask(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
                 self._pump.post(NodeTaskDone(effect.sender, effect.number, self._health.answer(wanted)))
-            case RunNodeTask(request=LookAround(topic=topic, question=question)) if topic == SECRETS_TOPIC:
+            case RunNodeTask(request=InspectNode(topic=topic, question=question)) if topic == SECRETS_TOPIC:
                 self._task(self._answer_about_secrets(effect, question))
             case RunNodeTask():
                 self._node_tasks.begin(effect)

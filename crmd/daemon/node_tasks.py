@@ -23,7 +23,7 @@ from crmd.daemon.health_inspection_runner import Inspector
 from crmd.events import NodeTaskDone, RunNodeTask
 from crmd.incidents.last_drill_result import LAST_DRILL, load_drill_result
 from crmd.incidents.storage import DIRECTORY, IncidentFiles
-from crmd.messages import Failed, LookAround, Output, ReadIncidents, ReadOutput, RunCommand
+from crmd.messages import Failed, InspectNode, Output, ReadIncidents, ReadOutput, RunCommand
 from crmd.request_origin import one_line
 from heartbeat.client import ask_status
 from heartbeat.messages import why_no_commands
@@ -100,7 +100,7 @@ class NodeTasks:
                 return Output(0, 0, await asyncio.to_thread(self._read_incidents, request.since_ms))
         if isinstance(request, ReadOutput):
             return await self._output_chunk(request.key, request.offset)
-        if isinstance(request, LookAround):
+        if isinstance(request, InspectNode):
             result = await self._inspector.run(request.topic, request.question)
             return Output(0, result.code, result.out, result.err)
         if self._running >= RUNNING_MAX:

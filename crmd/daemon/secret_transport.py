@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from crmd.messages import ClientReply, ClientRequest, Failed, LookAround, Output, ReadOutput, RunCommand
+from crmd.messages import ClientReply, ClientRequest, Failed, InspectNode, Output, ReadOutput, RunCommand
 from crmd.secret_sync import shell_transfer
 from crmd.secret_sync.messages import (
     TOPIC,
@@ -89,7 +89,7 @@ class SecretTransport:
     async def _exchange(self, node: str, records: list[SecretRecord]) -> Records | None:
         """Send records and return the member's records, or None if the member runs an earlier release."""
         envelope = self._cipher.seal(self._cluster_keys, records, self._public_keys.get(node, b""))
-        reply = decode((await self._output(LookAround(0, node, TOPIC, encode(ExchangeSecrets(envelope))))).out)
+        reply = decode((await self._output(InspectNode(0, node, TOPIC, encode(ExchangeSecrets(envelope))))).out)
         if isinstance(reply, SecretsFailure):
             raise TransferError(reply.reason)
         if not isinstance(reply, MemberSecrets):

@@ -15,7 +15,7 @@ from crmd.peer_messages import FILES, FilesOrder, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from heartbeat.config.key_compatibility import ADVICE, accepts, key_conflicts
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from ipc import exit_codes
 from ipc.time_units import Milliseconds
 
@@ -41,7 +41,7 @@ class FileChanges:
         """The queued changes. The first one is in progress."""
         self._number = 0
         self._trial = True
-        self._answers: dict[str, FilesTaken | None] = {}
+        self._answers: dict[str, ReloadResult | None] = {}
         """Each member's reply, or None while it is outstanding."""
 
     def submit(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
@@ -66,7 +66,7 @@ class FileChanges:
             self._outbox.send(name, FilesOrder(self._term, TakeFiles(self._number, request.change, trial)))
         self._outbox.timer(FILES_TIMER, now + ANSWER_MS)
 
-    def on_reply(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
+    def on_reply(self, sender: str, taken: ReloadResult, now: Milliseconds) -> None:
         """Record a member's result for the current change to ha.cf or authkeys, or for its dry run."""
         if taken.number == self._number and self._answers.get(sender, taken) is None:
             self._answers[sender] = taken
@@ -78,12 +78,12 @@ class FileChanges:
         """
         if name in self._answers and self._answers[name] is None:
             text = "the controller exited before it replied"
-            self._answers[name] = FilesTaken(self._number, ok=False, problems=(text,))
+            self._answers[name] = ReloadResult(self._number, ok=False, problems=(text,))
             self._advance(now)
 
     def expired(self, now: Milliseconds) -> None:
         """Mark the current change to ha.cf or authkeys as failed on each member that has not replied in time."""
-        late = FilesTaken(self._number, ok=False, problems=(f"no reply within {ANSWER_MS // 1000} s",))
+        late = ReloadResult(self._number, ok=False, problems=(f"no reply within {ANSWER_MS // 1000} s",))
         self._answers = {name: taken or late for name, taken in self._answers.items()}
         self._advance(now)
 
@@ -117,15 +117,15 @@ class FileChanges:
         self._outbox.send(origin, ForwardAnswer(number, reply))
 
 
-def _member_errors(name: str, taken: FilesTaken) -> list[str]:
+def _member_errors(name: str, taken: ReloadResult) -> list[str]:
     return [f"{name}: {problem}" for problem in taken.problems]
 
 
-def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
+def _unsafe_switch(answers: dict[str, ReloadResult]) -> list[str]:
     return [f"{conflict}: {ADVICE}" for conflict in key_conflicts(answers).values()]
 
 
-def _missing_keys(answers: dict[str, FilesTaken]) -> list[str]:
+def _missing_keys(answers: dict[str, ReloadResult]) -> list[str]:
     """Return an error for each member that would use a key from authkeys that other members lack.
 
     The check is needed even for a change to ha.cf alone. Every change makes the members reload both files, which also

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from crmd.events import ToHeartbeat
 from crmd.outbox import Outbox
 from crmd.peer_messages import FilesAnswer, FilesOrder, Term
-from heartbeat.file_changes import FilesTaken
+from heartbeat.file_changes import ReloadResult
 
 
 class LocalFiles:
@@ -30,7 +30,7 @@ class LocalFiles:
         self._orders[self._last] = order.term, order.take.number
         self._outbox.put(ToHeartbeat(replace(order.take, number=self._last)))
 
-    def on_result(self, answer: FilesTaken, term: Term, disk_failure: str = "") -> None:
+    def on_result(self, answer: ReloadResult, term: Term, disk_failure: str = "") -> None:
         """Send the result of a change to ha.cf or authkeys to the DC, unless a new DC election has taken place since
         the request.
 

@@ -11,7 +11,7 @@ from crmd.member.executor_requests import ExecutorRequests
 from crmd.messages import Failed, FenceHistory, FenceRecords
 from crmd.messages import FenceRecord as ShownRecord
 from crmd.outbox import Outbox, SendToMembers
-from crmd.peer_messages import NO_TERM, FencingHere, OfFencer, Term
+from crmd.peer_messages import NO_TERM, FencerEnvelope, FencingHere, Term
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.fencer_adapter import AgentRuns, devices_of
 from heartbeat.messages import Reset
@@ -256,7 +256,7 @@ class LocalFencer:
                     if asked is not None:
                         over.append(FencingOver(asked, effect))
                 case SendFencer(to, message):
-                    self._outbox.put(SendToMembers(to, OfFencer(message)))
+                    self._outbox.put(SendToMembers(to, FencerEnvelope(message)))
                 case FencedAlive(reason):
                     self.fenced_alive_reason = reason
                 case ResetOrdered(reason):

@@ -1,6 +1,6 @@
 """The messages with which secrets are replicated.
 
-They travel inside `LookAround` and its reply. Earlier releases answer that request harmlessly, so current members can
+They travel inside `InspectNode` and its reply. Earlier releases answer that request harmlessly, so current members can
 replicate secrets in a mixed cluster, even if the DC runs an earlier release.
 """
 

@@ -43,8 +43,8 @@ from crmd.messages import (
     Fence,
     FenceHistory,
     FromBundle,
+    InspectNode,
     ListDivergences,
-    LookAround,
     Messaging,
     Outline,
     PrivateValues,
@@ -343,7 +343,7 @@ class ClientApi:
                 await self._hand_over(client, request, request.user)
             case ChangeFiles():
                 await self._for_root(client, request, Privilege.CHANGE_FILES, "change ha.cf and authkeys")
-            case RunCommand() | ReadOutput() | LookAround():
+            case RunCommand() | ReadOutput() | InspectNode():
                 await self._for_root(client, request, Privilege.RUN_COMMANDS, "run commands on cluster nodes")
             case AskOutline():
                 client.send(Outline(request.id, "") if self._hides_from(client) else self._outline(request))
@@ -400,12 +400,12 @@ class ClientApi:
         client.machine, client.masked = client.machine or self._node, self._masked
         client.bundle = client.bundle or request.node
 
-    async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Privilege, words: str) -> None:
-        if not client.remote and may(client.connection.who, deed):
+    async def _for_root(self, client: ToolClient, request: ClientRequest, privilege: Privilege, words: str) -> None:
+        if not client.remote and may(client.connection.who, privilege):
             await self._hand_over(client, request)
         else:
             self._refuse(
-                client, request, f"only {describe_permitted_users(deed)} may {words}, and only from a cluster node"
+                client, request, f"only {describe_permitted_users(privilege)} may {words}, and only from a cluster node"
             )
 
     def _refuse(self, client: ToolClient, request: ClientRequest, text: str) -> None:

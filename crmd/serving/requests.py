@@ -35,11 +35,11 @@ from crmd.messages import (
     ClientRequest,
     ConfirmFenced,
     Done,
-    Errand,
     Failed,
     Fence,
-    LookAround,
+    InspectNode,
     Metadata,
+    NodeTask,
     QueryNode,
     ReadIncidents,
     ReadMetadata,
@@ -50,7 +50,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.outbox import Outbox, TellDc
-from crmd.peer_messages import DAMPENING, ERRANDS, FILES, SERVICE_RELOADS, Forward, ForwardAnswer
+from crmd.peer_messages import DAMPENING, FILES, NODE_TASKS, SERVICE_RELOADS, Forward, ForwardAnswer
 from crmd.recorded.attribute_delays import set_delay, stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
@@ -163,7 +163,7 @@ class ToolRequests:
                 self._outbox.put(TellDc(Forward(number, request, user)))
             case QueryNode() | CheckFencing():
                 self._ask_node(number, request, user)
-            case RunCommand() | ReadOutput() | LookAround() | ReadIncidents():
+            case RunCommand() | ReadOutput() | InspectNode() | ReadIncidents():
                 self._send_node_task(number, request, event.asker)
             case ReadMetadata():
                 self._read_metadata(number, request)
@@ -213,12 +213,12 @@ class ToolRequests:
             text = f"{request.node} is not currently a cluster member"
             self._close(number, Failed(request.id, exit_codes.NO_HOST, text))
 
-    def _send_node_task(self, number: int, request: Errand, asker: str) -> None:
+    def _send_node_task(self, number: int, request: NodeTask, asker: str) -> None:
         if request.node not in self._membership.names:
             self._close(
                 number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is not currently a cluster member")
             )
-        elif request.node != self._me and not self._all_know(ERRANDS):
+        elif request.node != self._me and not self._all_know(NODE_TASKS):
             text = (
                 "running a task on another node requires all members to have joined and to run a version "
                 "that supports it"
@@ -227,14 +227,14 @@ class ToolRequests:
         else:
             self._outbox.send(request.node, Forward(number, request, "", asker))
 
-    def _resend_node_task(self, number: int, request: Errand, asker: str) -> None:
+    def _resend_node_task(self, number: int, request: NodeTask, asker: str) -> None:
         """Resend a request for work on another node, because its reply may have been lost.
 
         If the request was to run a command, ask only for the result, so that the command does not run twice.
         """
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
-        if request.node in self._membership.names and (request.node == self._me or self._all_know(ERRANDS)):
+        if request.node in self._membership.names and (request.node == self._me or self._all_know(NODE_TASKS)):
             self._outbox.send(request.node, Forward(number, request, "", asker))
         else:
             text = f"the membership changed before {request.node} answered"
@@ -248,7 +248,7 @@ class ToolRequests:
         if self._node_tasks_due and self._dc and self._has_heard():
             self._node_tasks_due = False
             for number, entry in list(self._open.items()):
-                if isinstance(entry.request, Errand):
+                if isinstance(entry.request, NodeTask):
                     self._resend_node_task(number, entry.request, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
@@ -390,7 +390,7 @@ class ToolRequests:
                     "see whether it succeeded"
                 )
                 self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text))
-            elif isinstance(entry.request, Errand) and entry.request.node == node:
+            elif isinstance(entry.request, NodeTask) and entry.request.node == node:
                 text = f"the controller on {node} exited before it answered"
                 self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
 

@@ -11,7 +11,7 @@ from msgspec import Struct
 from cib.document import Document
 from cib.requests import Request, Write
 from crmd.client import Client
-from crmd.messages import ChangeFiles, ClientReply, ClientRequest, Done, LookAround, UpdateAttribute
+from crmd.messages import ChangeFiles, ClientReply, ClientRequest, Done, InspectNode, UpdateAttribute
 from crmd.recorded.cib_view import CibView, HasDocument
 from crmd.serving.read_only_requests import only_reads
 from ipc import exit_codes
@@ -115,7 +115,7 @@ class DryRunBackend(Backend):
                 if requests:
                     self.apply(requests)
                 return Done(request.id, changed=bool(requests))
-            case ChangeFiles(trial=True) | LookAround():
+            case ChangeFiles(trial=True) | InspectNode():
                 return None
         if not only_reads(request):
             raise unsupported()

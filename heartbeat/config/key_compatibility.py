@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from heartbeat.file_changes import FilesTaken, Keys
+from heartbeat.file_changes import Keys, ReloadResult
 
 ADVICE = "restore the previous authkeys; to change the key, run 'crm cluster rotate-key'"
 
@@ -27,7 +27,7 @@ def disconnection(node: str, lost: list[str]) -> str:
     return f"the keys in authkeys on {node} would disconnect it from {', '.join(lost)}, and a node could be fenced"
 
 
-def key_conflicts(trials: Mapping[str, FilesTaken]) -> dict[str, str]:
+def key_conflicts(trials: Mapping[str, ReloadResult]) -> dict[str, str]:
     """Check whether the members can reload authkeys without losing contact, and return an error for each member that
     cannot.
 

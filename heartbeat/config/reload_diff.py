@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.links import describe
-from heartbeat.file_changes import FilesTaken
+from heartbeat.file_changes import ReloadResult
 
 _AT_ONCE = frozenset({"nodes", "links", "ping", "remote_commands"})
 _FIRST_IMPORT = frozenset({"auto_failback", "stonith"})
@@ -81,7 +81,7 @@ def _value(config: HaConfig, name: str) -> str:
     return f"{value}ms" if name in _TIMES else str(value)
 
 
-def describe_reload(answer: FilesTaken) -> tuple[str, ...]:
+def describe_reload(answer: ReloadResult) -> tuple[str, ...]:
     """Return the lines that describe the result of a reload to the user."""
     if not answer.ok:
         return (*answer.problems, "nothing was changed: the node keeps its previous configuration")

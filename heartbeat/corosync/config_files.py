@@ -20,7 +20,7 @@ from heartbeat.corosync.library_bindings import Cfg, Cmap, CorosyncError, Value,
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.runtime_config import CONFIGURATION, is_encrypted
 from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
-from heartbeat.file_changes import DeviceState, PutRingFiles, RingNow
+from heartbeat.file_changes import CorosyncSnapshot, DeviceState, PutRingFiles
 from ipc.files.atomic_write import replace_file
 
 CONF = Path(CONFIGURATION)
@@ -149,7 +149,7 @@ def _ring(cmap: Cmap) -> list[int]:
     return [int(key.split(".")[2]) for key, value in members.items() if key.endswith(".status") and value == "joined"]
 
 
-def ring_now() -> RingNow:
+def ring_now() -> CorosyncSnapshot:
     """Return the current state of the local Corosync and its configuration files."""
     try:
         root = parse(read_conf(CONF))
@@ -161,7 +161,7 @@ def ring_now() -> RingNow:
     try:
         now = call_with_timeout(lambda: _query_corosync(root))
     except CorosyncError as error:
-        now, trouble = RingNow(), trouble or str(error)
+        now, trouble = CorosyncSnapshot(), trouble or str(error)
     if root is None:
         return msgspec.structs.replace(now, trouble=trouble)
     return msgspec.structs.replace(now, trouble=trouble, conf=config_digest(root), key=_key_fingerprint(root))
@@ -181,7 +181,7 @@ def _key_fingerprint(root: Section) -> bytes:
         return b""
 
 
-def _query_corosync(root: Section | None) -> RingNow:
+def _query_corosync(root: Section | None) -> CorosyncSnapshot:
     with Cmap() as cmap, Votequorum() as votequorum:
         keys = cmap.below("totem.") | cmap.below("quorum.") | cmap.below(_NODES)
         places = {int(str(value)): key.removesuffix("nodeid") for key, value in keys.items() if _is_id(key)}
@@ -189,7 +189,7 @@ def _query_corosync(root: Section | None) -> RingNow:
             node: str(keys.get(f"{place}name") or keys.get(f"{place}ring0_addr")) for node, place in places.items()
         }
         ring, votes = _ring(cmap), votequorum.votes()
-        return RingNow(
+        return CorosyncSnapshot(
             not_in_force=tuple(not_in_force(root, keys)) if root is not None else (),
             ring=tuple(sorted(names.get(node, f"node {node}") for node in ring)),
             is_encrypted=is_encrypted(keys),

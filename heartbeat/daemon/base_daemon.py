@@ -42,7 +42,7 @@ from heartbeat.events import (
     PromiseReset,
     RebootNode,
 )
-from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, Stall, TakeFiles
+from heartbeat.file_changes import Keys, LinkNow, NodeSnapshot, ReloadResult, RemoveNode, Stall, TakeFiles
 from heartbeat.identity.hardware import local_origin
 from heartbeat.ip_addresses import with_port
 from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
@@ -149,7 +149,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._keys = KeyRing(keys, self._streams, self._crash_announcer)
         self._lock = WrappingKeyPair()
         self._taking = asyncio.Lock()
-        self._reloads: set[asyncio.Task[FilesTaken]] = set()
+        self._reloads: set[asyncio.Task[ReloadResult]] = set()
         self._ended: asyncio.Future[EndHeartbeat] | None = None
         self._listening: asyncio.Task[None] | None = None
         self._watchdog = WatchdogFeeder(place.directories.run, self._layer, log.note, self._reboot)
@@ -209,7 +209,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         """Give the crash announcer process the current messages to send to the peers if this daemon dies."""
 
     @abstractmethod
-    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
+    def _read_files(self, take: TakeFiles) -> PreparedReload | ReloadResult:
         """Read and validate the configuration files. Called in a worker thread."""
 
     @abstractmethod
@@ -217,7 +217,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         """Start using the configuration that `_read_files` has read and validated."""
 
     @abstractmethod
-    async def _snapshot(self) -> NodeNow:
+    async def _snapshot(self) -> NodeSnapshot:
         """Return this node's health information, which is included in the reply to a dry run of a reload."""
 
     @abstractmethod
@@ -299,7 +299,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._reloads.add(task)
         task.add_done_callback(self._reloads.discard)
 
-    async def reload(self, take: TakeFiles) -> FilesTaken:
+    async def reload(self, take: TakeFiles) -> ReloadResult:
         """Reload ha.cf and authkeys on this node only, unless that would disconnect it or lose quorum."""
         if take.force or take.trial or take.change is not None:
             return await self.apply_files(take)
@@ -318,7 +318,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     async def apply_files(
         self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
-    ) -> FilesTaken:
+    ) -> ReloadResult:
         """Reload ha.cf and authkeys.
 
         If the request `take` contains an edit, apply it to the files first. The reload is rejected if the callback
@@ -330,7 +330,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         async with self._taking:
             ready = await asyncio.to_thread(self._read_files, take)
             if isinstance(ready, PreparedReload) and (risks := risks_of(ready)):
-                ready = FilesTaken(take.number, ok=False, problems=(*risks, OVERRIDE))
+                ready = ReloadResult(take.number, ok=False, problems=(*risks, OVERRIDE))
             answer = ready.answer if isinstance(ready, PreparedReload) else ready
             if isinstance(ready, PreparedReload):
                 self._apply_config(ready, take)
@@ -346,7 +346,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             self._children.run_detached(entry_points.NODE_DECOMMISSION)
         return answer
 
-    def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeNow:
+    def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeSnapshot:
         refused, deaths = self._refusals.recent(boot_clock()), tuple(self._children.deaths.values())
         now = node_snapshot(self._config.nodes, links, self._place.directories.state, refused, deaths)
         return msgspec.structs.replace(

@@ -6,7 +6,7 @@ from typing import Protocol
 import msgspec
 
 from heartbeat.events import ControllerSaid
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import (
     HeartbeatToController,
     KnownDown,
@@ -57,11 +57,11 @@ class Shell(Protocol):
     def status(self) -> Status:
         """Return the daemon's current status."""
 
-    async def apply_files(self, take: TakeFiles) -> FilesTaken:
+    async def apply_files(self, take: TakeFiles) -> ReloadResult:
         """Reload ha.cf and authkeys, first applying any edit in the request."""
         ...
 
-    async def reload(self, take: TakeFiles) -> FilesTaken:
+    async def reload(self, take: TakeFiles) -> ReloadResult:
         """Reload ha.cf and authkeys on this node only.
 
         This serves local requests, for which the DC has not checked that the new files are compatible with the other
@@ -206,11 +206,11 @@ class ControlSocket:
         finally:
             self._stoppers.remove(connection)
 
-    def _authorise(self, connection: unix_sockets.Connection, deed: Privilege, words: str) -> bool:
+    def _authorise(self, connection: unix_sockets.Connection, privilege: Privilege, words: str) -> bool:
         """Return whether the client is authorised. If not, send it an error and log the denial."""
-        if may(connection.who, deed):
+        if may(connection.who, privilege):
             return True
-        text = f"only {describe_permitted_users(deed)} may {words}"
+        text = f"only {describe_permitted_users(privilege)} may {words}"
         connection.send(_encode(NotPermitted(text)))
         pid, uid = connection.peer.pid, connection.peer.uid
         self._visitors.warn(connection, "control.refused", f"Process {pid} of user {uid}: {text}")

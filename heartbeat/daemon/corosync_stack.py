@@ -31,7 +31,7 @@ from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.reload import ActiveConfig, PreparedReload, prepare_reload
 from heartbeat.events import DurableState, LayerEffect
-from heartbeat.file_changes import FilesTaken, NodeNow, PutRingFiles, TakeFiles
+from heartbeat.file_changes import NodeSnapshot, PutRingFiles, ReloadResult, TakeFiles
 from heartbeat.ip_addresses import canonical_address, with_port
 from heartbeat.messages import LinkStatus, Member, Status
 from heartbeat.network.corosync_links import RingLinks
@@ -238,12 +238,12 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
 
     # ha.cf and authkeys
 
-    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
+    def _read_files(self, take: TakeFiles) -> PreparedReload | ReloadResult:
         place = self._place
         if isinstance(take.change, PutRingFiles):
             problems = config_files.replace_files(take.change, place.name, self._lock, trial=take.trial)
             changes = () if problems else (f"{config_files.CONF}: replaced",)
-            return FilesTaken(
+            return ReloadResult(
                 take.number, not problems, changes, problems=problems, keys=self._lock.show(self._keys.keys)
             )
         running = ActiveConfig(place.name, place.bind, place.directories, self._file, self._keys.keys, ())
@@ -255,7 +255,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         if ready.keys != self._keys.keys:
             self._keys.set_keys(ready.keys)
 
-    async def _snapshot(self) -> NodeNow:
+    async def _snapshot(self) -> NodeSnapshot:
         ring = await asyncio.to_thread(config_files.ring_now)
         return msgspec.structs.replace(
             self._node_now(self._links.now()), ring=ring, waiting_links=self._links.waiting()

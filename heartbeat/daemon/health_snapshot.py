@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from heartbeat.config.ha_cf import HaConfig
-from heartbeat.file_changes import Death, LinkNow, NodeNow, RefusedSender
+from heartbeat.file_changes import Death, LinkNow, NodeSnapshot, RefusedSender
 from heartbeat.network.links import UdpLink
 from heartbeat.network.tcp_streams import StreamHub
 from heartbeat.realtime_scheduling import boot_clock
@@ -20,12 +20,12 @@ def node_snapshot(
     state: Path,
     refused: tuple[RefusedSender, ...],
     deaths: tuple[Death, ...],
-) -> NodeNow:
+) -> NodeSnapshot:
     """Return a snapshot of the node's state, including its clock and disk. `links` holds (link, is IPv6) pairs."""
     links = tuple(links)
     ipv4, ipv6 = (tuple(link for link, is_ipv6 in links if is_ipv6 == wanted) for wanted in (False, True))
     clock_ms = time.time_ns() // 1_000_000
-    return NodeNow(VERSION, clock_ms, nodes, ipv4, disk_trouble(state), refused, deaths, ipv6)
+    return NodeSnapshot(VERSION, clock_ms, nodes, ipv4, disk_trouble(state), refused, deaths, ipv6)
 
 
 def link_snapshots(config: HaConfig, links: Iterable[UdpLink], streams: StreamHub) -> Iterator[tuple[LinkNow, bool]]:

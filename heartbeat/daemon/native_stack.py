@@ -27,7 +27,7 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.file_changes import FilesTaken, MeasureTimes, NodeNow, TakeFiles, TimesNow, WaitingLink
+from heartbeat.file_changes import MeasureTimes, NodeSnapshot, ReloadResult, TakeFiles, TimesNow, WaitingLink
 from heartbeat.identity.admission import Rejection
 from heartbeat.ip_addresses import with_port
 from heartbeat.messages import LinkStatus, Member, Status
@@ -116,7 +116,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     # ha.cf and authkeys
 
-    def _read_files(self, take: TakeFiles) -> PreparedReload | FilesTaken:
+    def _read_files(self, take: TakeFiles) -> PreparedReload | ReloadResult:
         place, links = self._place, tuple(self._watch.links)
         running = ActiveConfig(
             place.name,
@@ -132,7 +132,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     async def apply_files(
         self, take: TakeFiles, risks_of: Callable[[PreparedReload], list[str]] = lambda _: []
-    ) -> FilesTaken:
+    ) -> ReloadResult:
         """Reload ha.cf and authkeys, and update the links before replying."""
         answer = await super().apply_files(take, risks_of)
         if answer.ok and not take.trial:
@@ -160,7 +160,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         if isinstance(take.change, MeasureTimes):
             self._meter.switch(on=take.change.on)
 
-    async def _snapshot(self) -> NodeNow:
+    async def _snapshot(self) -> NodeSnapshot:
         now = self._node_now(link_snapshots(self._config, self._watch.links, self._streams))
         times = TimesNow(self._config.keepalive, self._config.deadtime, self._meter.days)
         return msgspec.structs.replace(now, times=times, waiting_links=self._waiting_links())

@@ -26,10 +26,10 @@ from heartbeat.file_changes import (
     AddNode,
     DropKeys,
     FileChange,
-    FilesTaken,
     MeasureTimes,
     MoveAddress,
     PutRingFiles,
+    ReloadResult,
     RemoveNode,
     SealWith,
     SetTimes,
@@ -69,29 +69,29 @@ class PreparedReload:
     config: HaConfig
     keys: AuthKeys
     lookups: Lookups
-    answer: FilesTaken
+    answer: ReloadResult
 
 
-def prepare_reload(take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair) -> PreparedReload | FilesTaken:
+def prepare_reload(take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair) -> PreparedReload | ReloadResult:
     """Prepare a reload of ha.cf and authkeys: apply any requested edit, validate the files and test new links.
 
     This may block. Return a PreparedReload for the daemon to switch to. After an error or a dry run, return the reply
-    for the client (FilesTaken) instead.
+    for the client (ReloadResult) instead.
     """
     directory = running.directories.config
     try:
         changed = {} if take.change is None else _changed(take.change, running, lock)
     except (CannotChange, BadBox) as error:
-        return FilesTaken(take.number, ok=False, problems=(f"{directory}: {error}",))
+        return ReloadResult(take.number, ok=False, problems=(f"{directory}: {error}",))
     except OSError as error:
-        return FilesTaken(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
+        return ReloadResult(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
     unavailable = partial(_severity_if_unavailable, running, force=take.force)
     checked = check_files(running.directories, running.node, changed, running.only_ipv4, unavailable)
     if checked.config is None or checked.keys is None:
-        return FilesTaken(take.number, ok=False, problems=checked.lines, severities=checked.severities)
+        return ReloadResult(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:
         text = f"cannot switch to engine {checked.config.engine} while this node runs on {running.config.engine}"
-        return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
+        return ReloadResult(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
         risks = tuple(_restart_risks(running, checked.config, checked.lookups))
@@ -102,12 +102,12 @@ def prepare_reload(take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair
     try:
         _test_new_links(running, checked.config, checked.lookups)
     except LinkError as error:
-        return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {error}",))
+        return ReloadResult(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {error}",))
     try:
         for name, data in changed.items():
             replace_file(directory / name, data)
     except OSError as error:
-        return FilesTaken(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
+        return ReloadResult(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
     config = compare_config(running.config, checked.config, times=isinstance(take.change, SetTimes)).config
     return PreparedReload(config, checked.keys, checked.lookups, answer)
 
@@ -139,11 +139,11 @@ def _answer(
     config: HaConfig,
     keys: AuthKeys,
     lock: WrappingKeyPair,
-) -> FilesTaken:
+) -> ReloadResult:
     compared = compare_config(running.config, config, times=isinstance(take.change, SetTimes))
     changes = (*compared.changes, *compare_keys(running.keys, keys))
     settings = settings_of(running.config, config) if take.trial else ()
-    return FilesTaken(
+    return ReloadResult(
         take.number,
         True,
         changes,

@@ -10,7 +10,7 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import Section
 from heartbeat.corosync.quorum_settings import PROVIDER, QuorumSettings, read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, Timeouts, default_consensus_ms, read_timeouts
-from heartbeat.file_changes import RingNow, WatchdogNow
+from heartbeat.file_changes import CorosyncSnapshot, WatchdogNow
 
 
 class Risk(Struct, frozen=True):
@@ -26,7 +26,7 @@ class RunningCluster(Struct, frozen=True):
     The mappings are keyed by node name.
     """
 
-    rings: Mapping[str, RingNow]
+    rings: Mapping[str, CorosyncSnapshot]
     node_ids: Mapping[str, int]
     """The node list that Corosync is using, including offline nodes."""
     watchdogs: Mapping[str, WatchdogNow | None]
@@ -75,7 +75,7 @@ def _lost_members(quorum: QuorumSettings, cluster: RunningCluster) -> Iterator[R
             yield Risk("membership", f"{name} is online and would be lost if its nodeid changed: stop it first")
 
 
-def _lost_quorum(quorum: QuorumSettings, ring: RingNow, offline: list[str]) -> Iterator[Risk]:
+def _lost_quorum(quorum: QuorumSettings, ring: CorosyncSnapshot, offline: list[str]) -> Iterator[Risk]:
     votes = quorum.votes_of(ring.ring, with_device=ring.device == "votes")
     # A shortfall that exists already is not caused by this change. A tie breaker may be making up for it.
     if quorum.votes_needed - votes > max(0, ring.needed - ring.votes):
@@ -96,7 +96,7 @@ def _lost_quorum(quorum: QuorumSettings, ring: RingNow, offline: list[str]) -> I
         )
 
 
-def _lost_fencing(node: str, new: Timeouts, ring: RingNow, watchdog: WatchdogNow | None) -> Iterator[Risk]:
+def _lost_fencing(node: str, new: Timeouts, ring: CorosyncSnapshot, watchdog: WatchdogNow | None) -> Iterator[Risk]:
     text = f"watchdog fencing of {node} would stop working: it needs a timeout of {new.watchdog_ms // 1000}s"
     if watchdog is None:
         armed_ms = Timeouts(ring.token_ms, ring.consensus_ms, new.device_ms if ring.device else 0).watchdog_ms

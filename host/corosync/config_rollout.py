@@ -17,7 +17,7 @@ from crmd.messages import FilesChanged
 from heartbeat.config.corosync_conf import Section, config_digest, encoded, parse, with_value
 from heartbeat.config.corosync_nodes import LINKS_MAX
 from heartbeat.crypto.key_wrapping import wrap_key
-from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
+from heartbeat.file_changes import CorosyncSnapshot, FileChange, KeyBox, PutRingFiles
 from host.corosync import local_corosync, node_list
 from host.corosync.config_change_risks import Risk, RunningCluster, file_risks, reload_risks
 from ipc import exit_codes
@@ -43,7 +43,7 @@ def refuse(risks: Sequence[Risk], *, can_force: bool) -> None:
         raise Failure(code, first, tuple(f"  {line}" for line in (*others, last)))
 
 
-def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
+def rings_of(answer: FilesChanged) -> dict[str, CorosyncSnapshot]:
     """Extract each member's Corosync state from the members' replies to a dry run of a configuration reload."""
     told = {each.node: each.taken.now for each in answer.members}
     return {node: now.ring for node, now in told.items() if now is not None and now.ring is not None}
@@ -284,7 +284,7 @@ class Rollout:
         local_corosync.reload()
         self._wait(before)
 
-    def _wait(self, before: Mapping[str, RingNow]) -> None:
+    def _wait(self, before: Mapping[str, CorosyncSnapshot]) -> None:
         """Wait until Corosync on all members uses the new settings.
 
         Do not wait for settings that were already pending before this change (as recorded in `before`), because they

@@ -6,12 +6,12 @@ from collections.abc import Callable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from heartbeat.file_changes import RingNow
+from heartbeat.file_changes import CorosyncSnapshot
 from host.corosync.config_rollout import ENCRYPTION_PATHS, NAME_PATH
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, WRONG, Finding
 
-Rings = Mapping[str, RingNow]
+Rings = Mapping[str, CorosyncSnapshot]
 """The Corosync state of each node."""
 
 
@@ -85,7 +85,7 @@ def about_device(rings: Rings) -> Iterator[Finding]:
         yield Finding.of(WRONG, "machines.qdevice-no-vote", summary, cause, remedy=advice)
 
 
-def _differing_groups(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:
+def _differing_groups(rings: Rings, mark_of: Callable[[CorosyncSnapshot], bytes]) -> str:
     """Describe which nodes have identical Corosync files, or return "" if all do.
 
     Files are compared by the digest that `mark_of` returns. Nodes with identical files are joined by commas, and the

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from crmd.messages import NodeFiles
 from heartbeat.config.cluster_wide_settings import STARTUP_ONLY, differences
 from heartbeat.config.key_compatibility import key_conflicts
-from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, WaitingLink
+from heartbeat.file_changes import LinkNow, NodeSnapshot, ReloadResult, WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from host.health import corosync_consistency
 from host.health.node_identity import denied_machines
@@ -134,7 +134,7 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
                 yield replace(finding, text=f"{node}: {text}")
 
 
-def _severities(taken: FilesTaken) -> Sequence[Severity]:
+def _severities(taken: ReloadResult) -> Sequence[Severity]:
     """Return the severity of each configuration problem that a member reported.
 
     For members on older releases, it is parsed from the message prefix `FILE: severity: `.
@@ -146,7 +146,7 @@ def _severities(taken: FilesTaken) -> Sequence[Severity]:
     ]
 
 
-def _restart(trials: dict[str, FilesTaken], node: str) -> Remedy:
+def _restart(trials: dict[str, ReloadResult], node: str) -> Remedy:
     if risk := next(file_risks(trials, node), ""):
         return advise(f"Do not restart {node} yet", risk=f"{risk}.")
     risk = f"A restart stops or moves the resources on {node}."
@@ -180,7 +180,7 @@ def _differing_settings(members: Sequence[NodeFiles], in_files: dict[str, str]) 
             yield Finding.of(WRONG, "machines.setting-pending", summary, cause, facts={"id": name})
 
 
-def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _nodes(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     known = dict.fromkeys(name for told in now.values() for name in told.nodes)
     for node, told in now.items():
         missing = [name for name in known if name not in told.nodes]
@@ -189,7 +189,7 @@ def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
             yield Finding.of(RISK, "machines.node-missing", summary, remedy=_COPY, node=node)
 
 
-def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _addresses(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     """Report each node whose current address is missing from a peer's ha.cf.
 
     The peer learns the address while it runs, so the cluster works for now, but it will not find the node after a
@@ -225,7 +225,7 @@ def _update_address(new: str, unused: set[str]) -> Remedy:
     return advise(f"Add a ucast line for {new} to ha.cf on those nodes, then reload each of them", "heartbeat reload")
 
 
-def unused_addresses(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
+def unused_addresses(now: dict[str, NodeSnapshot], gone: str = "") -> dict[str, list[str]]:
     """Return, for each node, the `ucast` addresses in its ha.cf that no node uses.
 
     The node `gone` is treated as already removed. The result is empty if this cannot be determined, because a node is
@@ -243,7 +243,7 @@ def unused_addresses(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[
     return {node: addresses for node, addresses in found.items() if addresses}
 
 
-def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _left_over(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     nodes: dict[str, list[str]] = {}
     for node, addresses in unused_addresses(now).items():
         for address in dict.fromkeys(addresses):
@@ -274,7 +274,7 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         yield Finding.of(WRONG, "machines.keys-differ", text, remedy=advice)
 
 
-def _waiting_links(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _waiting_links(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     for node, told in now.items():
         for link in told.waiting_links:
             text, facts = f"{node} cannot use {link.name}", {"id": link.name}
@@ -282,7 +282,7 @@ def _waiting_links(now: dict[str, NodeNow]) -> Iterator[Finding]:
             yield Finding.of(WRONG, "machines.link-waiting", text, link.reason, remedy=advice, node=node, facts=facts)
 
 
-def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _links(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     silent: dict[str, set[tuple[str, str]]] = {}
     """For each link, the (receiver, sender) pairs between which no heartbeats arrive."""
     for node, told in now.items():
@@ -321,7 +321,7 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
                 yield Finding.of(WRONG, "machines.link-no-tcp", text, remedy=advice, node=node, facts={"id": link.name})
 
 
-def _shared_name(link: LinkNow | WaitingLink, told: NodeNow) -> str:
+def _shared_name(link: LinkNow | WaitingLink, told: NodeSnapshot) -> str:
     """Return a name for a link that is the same on all nodes.
 
     A Corosync link's name includes the local address, which is removed here.
@@ -329,7 +329,7 @@ def _shared_name(link: LinkNow | WaitingLink, told: NodeNow) -> str:
     return link.name if told.ring is None else link.name.split()[0]
 
 
-def _others_on(link: LinkNow, node: str, now: dict[str, NodeNow]) -> list[str]:
+def _others_on(link: LinkNow, node: str, now: dict[str, NodeSnapshot]) -> list[str]:
     """Return the peers from which a node should receive heartbeats on a link.
 
     A node on which the link is unavailable is left out, because that has its own finding.
@@ -346,7 +346,7 @@ def _others_on(link: LinkNow, node: str, now: dict[str, NodeNow]) -> list[str]:
     ]
 
 
-def _mtu_black_holes(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _mtu_black_holes(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     """Report paths that drop large packets. Reports from both ends are merged if they use the same link name."""
     found: dict[tuple[str, str, int, int], list[str]] = {}
     for node, told in now.items():
@@ -365,7 +365,7 @@ def _mtu_black_holes(now: dict[str, NodeNow]) -> Iterator[Finding]:
         yield Finding.of(WRONG, "machines.link-mtu", text, remedy=advice, node=node, facts={"id": name, "mtu": passes})
 
 
-def _without_ipv6(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _without_ipv6(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     names = ", ".join(dict.fromkeys(link.name for told in now.values() for link in told.ipv6_links or ()))
     for node, told in now.items():
         if names and told.ipv6_links is None:
@@ -387,7 +387,7 @@ def _cut_off(silent: set[tuple[str, str]]) -> str:
     return f"{common[0]} and the other nodes" if common else ""
 
 
-def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _disks(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     for node, told in now.items():
         if told.disk:
             text = f"{node} cannot save configuration changes to disk"
@@ -395,7 +395,7 @@ def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
             yield Finding.of(WRONG, "machines.disk", text, told.disk, remedy=advice, node=node)
 
 
-def _clocks(now: dict[str, NodeNow], took_ms: int) -> Iterator[Finding]:
+def _clocks(now: dict[str, NodeSnapshot], took_ms: int) -> Iterator[Finding]:
     """Report clocks that differ from the majority. Without a majority, report the two that are furthest apart."""
     if not now:
         return
@@ -445,7 +445,7 @@ def about_stalls(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         )
 
 
-def _daemon_restarts(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _daemon_restarts(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     for node, told in now.items():
         for death in told.deaths:
             ago = max(0, told.clock_ms // 1000 - death.at)
@@ -492,7 +492,7 @@ def refused_nodes(
     return found
 
 
-def _versions(now: dict[str, NodeNow]) -> Iterator[Finding]:
+def _versions(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
     versions = {node: told.version for node, told in now.items()}
     if len(set(versions.values())) > 1:
         told = ", ".join(f"{node} runs version {version}" for node, version in versions.items())

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from heartbeat.config.ha_cf_values import BadValue, node_name
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
-from heartbeat.file_changes import FilesTaken
+from heartbeat.file_changes import ReloadResult
 from heartbeat.ip_addresses import is_ipv6, is_link_local
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
 from ipc.system.linux_distribution import this_family
@@ -64,7 +64,7 @@ def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Find
         )
 
 
-def about_pending_edits(inviting: str, trials: Mapping[str, FilesTaken]) -> Iterator[Finding]:
+def about_pending_edits(inviting: str, trials: Mapping[str, ReloadResult]) -> Iterator[Finding]:
     """Report edits to the inviting node's configuration files that the running members have not applied.
 
     The new node would start with the edited files.

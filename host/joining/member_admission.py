@@ -11,7 +11,7 @@ from cib.configuration import cluster_options, highest_node_number, known_node_i
 from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
-from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode
+from heartbeat.file_changes import AddNode, FileChange, ReloadResult, RemoveNode
 from heartbeat.ip_addresses import is_ipv6, is_loopback
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, own_ipv6_addresses
@@ -107,7 +107,7 @@ class MemberAdmission:
             watchdog_driver=recorded_driver(),
         )
 
-    def settled_members(self) -> dict[str, FilesTaken]:
+    def settled_members(self) -> dict[str, ReloadResult]:
         """Have all members check their ha.cf and authkeys in a dry-run reload, and return the results by node.
 
         After a membership change, retry until all members can answer.

@@ -13,14 +13,14 @@ from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import config_files
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.runtime_config import RingUnusable, check_file
-from heartbeat.file_changes import FilesTaken
+from heartbeat.file_changes import ReloadResult
 from host.restarting.risks import ClusterFacts, rings_in
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import LiveBackend
 from manage.drill.quorum import Votes, corosync_votes
 
 
-def member_trials(client: Client) -> dict[str, FilesTaken]:
+def member_trials(client: Client) -> dict[str, ReloadResult]:
     """Have all members check their ha.cf and authkeys in a dry-run reload, and return the results by node.
 
     The result is empty if there is no DC. Raises ClientError.
@@ -34,7 +34,7 @@ def gather(client: Client) -> ClusterFacts:
 
     The quorum settings are read from this node's configuration files. Raises ClientError or Failure.
     """
-    trials: dict[str, FilesTaken] = {}
+    trials: dict[str, ReloadResult] = {}
     with suppress(ClientError):  # quorum can be checked without them
         trials = member_trials(client)
     state, document = client.state(), LiveBackend(client=client).parsed()

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from heartbeat.config.ha_cf_values import duration
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
-from heartbeat.file_changes import FilesTaken, RingNow
+from heartbeat.file_changes import CorosyncSnapshot, ReloadResult
 from manage.drill.quorum import Votes
 
 _COLD_START = (
@@ -30,11 +30,11 @@ class ClusterFacts(Struct, frozen=True):
     votes: Votes
     wait_for_all: bool
     on_corosync: bool = False
-    trials: Mapping[str, FilesTaken] = {}
+    trials: Mapping[str, ReloadResult] = {}
     """Each member's result of a trial reload; empty if the members could not be asked."""
 
 
-def rings_in(trials: Mapping[str, FilesTaken]) -> dict[str, RingNow]:
+def rings_in(trials: Mapping[str, ReloadResult]) -> dict[str, CorosyncSnapshot]:
     """Extract each member's Corosync state from the results of a dry-run reload, keyed by node name."""
     return {node: trial.now.ring for node, trial in trials.items() if trial.now and trial.now.ring}
 
@@ -77,7 +77,7 @@ def _quorum_risks(facts: ClusterFacts, voting: set[str], nodes: set[str]) -> Ite
             yield f"there would be no quorum after the restart{why}, and no service would run: start {absent} first"
 
 
-def file_risks(trials: Mapping[str, FilesTaken], node: str) -> Iterator[str]:
+def file_risks(trials: Mapping[str, ReloadResult], node: str) -> Iterator[str]:
     """Yield the reasons why it is unsafe to restart `node` with the ha.cf and authkeys now on its disk, while the other
     members keep running.
     """
@@ -103,7 +103,7 @@ def _beats_too_slowly(sender: Mapping[str, str], receiver: Mapping[str, str]) ->
     return duration(sender["keepalive"]) >= duration(receiver["deadtime"])
 
 
-def _corosync_risks(rings: Mapping[str, RingNow], node: str, *, is_cold_start: bool) -> Iterator[str]:
+def _corosync_risks(rings: Mapping[str, CorosyncSnapshot], node: str, *, is_cold_start: bool) -> Iterator[str]:
     ring = rings[node]
     if not ring.conf:
         yield f"Corosync would fail to restart on {node}: {ring.trouble}"

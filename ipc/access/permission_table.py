@@ -104,27 +104,31 @@ _ROWS: tuple[tuple[AccessPoint, Privilege, tuple[Right, ...]], ...] = (
     (AccessPoint.SHADOWS, Privilege.TOUCH_SHADOWS, (_YES, _OWN, _OWN, _OWN, _OWN, _OWN, _OWN, _OWN)),
 )
 
-ACCESS_POINT_OF = {deed: door for door, deed, _ in _ROWS}
+ACCESS_POINT_OF = {privilege: access_point for access_point, privilege, _ in _ROWS}
 """The interface of each operation, in table order."""
-_RIGHTS = {deed: dict(zip(ClientCategory, rights, strict=True)) for _, deed, rights in _ROWS}
+_RIGHTS = {privilege: dict(zip(ClientCategory, rights, strict=True)) for _, privilege, rights in _ROWS}
 
 
-def right(who: ClientCategory, deed: Privilege) -> Right:
-    """Return whether, and on what condition, users of the category `who` may perform the operation `deed`."""
-    return _RIGHTS[deed][who]
+def right(who: ClientCategory, privilege: Privilege) -> Right:
+    """Return whether, and on what condition, users of the category `who` may perform the operation `privilege`."""
+    return _RIGHTS[privilege][who]
 
 
-def may(who: ClientCategory, deed: Privilege) -> bool:
+def may(who: ClientCategory, privilege: Privilege) -> bool:
     """Return whether an operation is allowed unconditionally, without consulting ACLs."""
-    return right(who, deed) is Right.YES
+    return right(who, privilege) is Right.YES
 
 
-def may_enter(who: ClientCategory, door: AccessPoint) -> bool:
+def may_enter(who: ClientCategory, access_point: AccessPoint) -> bool:
     """Return whether a client category may perform at least one operation through a socket, port or directory."""
-    return any(right(who, deed) is not Right.NO for deed, its_door in ACCESS_POINT_OF.items() if its_door is door)
+    return any(
+        right(who, privilege) is not Right.NO
+        for privilege, its_access_point in ACCESS_POINT_OF.items()
+        if its_access_point is access_point
+    )
 
 
-def describe_permitted_users(deed: Privilege) -> str:
+def describe_permitted_users(privilege: Privilege) -> str:
     """Describe the users who are unconditionally allowed an operation, for an error message."""
     names = {
         ClientCategory.ROOT: "root",
@@ -132,4 +136,4 @@ def describe_permitted_users(deed: Privilege) -> str:
         ClientCategory.HACLUSTER: "hacluster",
         ClientCategory.MEMBER: "members of haclient",
     }
-    return " and ".join(name for who, name in names.items() if may(who, deed))
+    return " and ".join(name for who, name in names.items() if may(who, privilege))

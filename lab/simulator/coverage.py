@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from crmd.peer_messages import OfFencer, OfReplica, decode
+from crmd.peer_messages import FencerEnvelope, ReplicaEnvelope, decode
 from crmd.states import TABLE, FsaInput, FsaStep, StateMachine
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Delivered, Transmit
@@ -39,7 +39,7 @@ class PeerMessages:
         found: Counter[str] = Counter()
         for payload, count in (+self._open).items():
             message = decode(payload)
-            is_wrapped = isinstance(message, OfReplica | OfFencer)
+            is_wrapped = isinstance(message, ReplicaEnvelope | FencerEnvelope)
             inner = f".{type(message.message).__name__}" if is_wrapped else ""  # type: ignore[union-attr]
             found[f"lost message {type(message).__name__}{inner}"] += count
         return found

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from crmd.controller import Controller
 from crmd.events import ClientAsked, Event, Scheduled
 from crmd.messages import ClientReply, ClientRequest, ClusterState
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import ClusterSettings, Member, PeerState, Quorum, Transmit, View
 from ipc.log.record import Note
 from ipc.supervision import ViewState
@@ -76,7 +76,7 @@ class Stage(SimulatedCluster, Observer):
         self.fence_log: list[tuple[int, str]] = []
         """The time and target of every fencing attempt."""
         self.quorum_of: Callable[[tuple[str, ...]], Quorum] = self._majority
-        self.take_files: Callable[[str, TakeFiles], FilesTaken] | None = None
+        self.take_files: Callable[[str, TakeFiles], ReloadResult] | None = None
         """An optional handler for requests to change a node's cluster files."""
         self.cut_messages: Callable[[str, str], bool] = lambda _sender, _to: False
         self._view_number = 0

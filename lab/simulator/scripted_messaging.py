@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from heartbeat.events import ControllerSaid
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import (
     NO_QUORUM,
     ClusterSettings,
@@ -45,7 +45,7 @@ class Script(Protocol):
     voters: tuple[str, ...]
     settings: ClusterSettings
     quorum_of: Callable[[tuple[str, ...]], Quorum]
-    take_files: Callable[[str, TakeFiles], FilesTaken] | None
+    take_files: Callable[[str, TakeFiles], ReloadResult] | None
 
     def next_generation(self, name: str) -> int: ...
     def transmit(self, sender: str, to: tuple[str, ...], message: Transmit) -> None: ...

@@ -29,7 +29,7 @@ def inspect_node(document: Document, node: str, topic: str = "surroundings", que
     machine = next((each for each in joined_machines(document) if each.name == node), None)
     if machine is None:
         with Client.connect() as client:
-            output = client.look_around(node, topic, question)
+            output = client.inspect_node(node, topic, question)
         return Inspected(output.code, output.out, output.err)
     request = Inspect(topic, question)
     try:
@@ -38,7 +38,7 @@ def inspect_node(document: Document, node: str, topic: str = "surroundings", que
         # A guest may be reachable only from its host, so try the member that holds the connection.
         for member in (each for each in active_nodes(document.root, node) if not is_local_node(each)):
             with suppress(ClientError, msgspec.MsgspecError), Client.connect() as client:
-                output = client.look_around(member, "relay", msgspec.json.encode((machine, request)))
+                output = client.inspect_node(member, "relay", msgspec.json.encode((machine, request)))
                 return from_json(output.out, Inspected)
         raise
 

@@ -148,7 +148,7 @@ def _ask_controller(request: SyncSecrets | CompareSecret, nodes: Sequence[str]) 
     """Send a request to the local controller. If it is stopped or cannot replicate, all nodes count as failed."""
     if nodes and not names_server():
         with suppress(ClientError), Client.connect() as client:
-            reply = decode(client.look_around(client.state().node, TOPIC, encode(request)).out)
+            reply = decode(client.inspect_node(client.state().node, TOPIC, encode(request)).out)
             if isinstance(reply, SecretsOutcome):
                 return reply
             if isinstance(reply, SecretsFailure):

@@ -336,22 +336,22 @@ class Forecaster:
 
         Clones that stay available are included if their instances change.
         """
-        deeds: dict[str, list[SimulatedOperation]] = {}
-        for deed in ending.deeds:
-            deeds.setdefault(self._part_of.get(deed.resource, deed.resource), []).append(deed)
+        operations: dict[str, list[SimulatedOperation]] = {}
+        for operation in ending.operations:
+            operations.setdefault(self._part_of.get(operation.resource, operation.resource), []).append(operation)
         unnoticed_ms = max((self._delay_ms(name, lost) for name in lost), default=0)
         away = ending.gone.union(ending.fenced)
         fates: list[Fate] = []
         going_on: list[Fate] = []
         for service in self._served:
-            if not any(part.name in deeds or not away.isdisjoint(part.nodes) for part in service.parts):
+            if not any(part.name in operations or not away.isdisjoint(part.nodes) for part in service.parts):
                 continue
             places = [ending.places.nodes_of_part(part) for part in service.parts]
             if not all(places):
                 fates.append(Fate(service.name, service.nodes, (), 0))
                 continue
             nodes = frozenset().union(*places)
-            untouched = [_untouched(part, ending, deeds.get(part.name, ())) for part in service.parts]
+            untouched = [_untouched(part, ending, operations.get(part.name, ())) for part in service.parts]
             hit = [part for part, kept in zip(service.parts, untouched, strict=True) if not kept]
             if not hit and nodes == set(service.nodes) - ending.gone == set().union(*untouched):
                 continue
@@ -362,9 +362,11 @@ class Forecaster:
             }
             # A bundle node keeps its name on any host, but its container may never have run on the new host.
             risen = (*(containers.values() if hit else ()), *(part.name for part in hit))
-            rising = (deed for name in risen for deed in deeds.get(name, ()) if deed.task in ACTIVATING)
-            arrivals = tuple(dict.fromkeys(self._arrival(deed, ending) for deed in rising))
-            away_ms = _downtime_ms(hit, ending, deeds, unnoticed_ms)
+            rising = (
+                operation for name in risen for operation in operations.get(name, ()) if operation.task in ACTIVATING
+            )
+            arrivals = tuple(dict.fromkeys(self._arrival(operation, ending) for operation in rising))
+            away_ms = _downtime_ms(hit, ending, operations, unnoticed_ms)
             stays = tuple(name for name in after if all(name in each for each in untouched))
             fate = Fate(service.name, service.nodes, after, away_ms, arrivals, hosts=hosts, kept=stays)
             (fates if hit else going_on).append(fate)
@@ -383,13 +385,15 @@ class Forecaster:
             delay_ms = self._durations.recovery_delay(remote=False, fences=True)
         return delay_ms + self._durations.connection_attempts(sum(each not in lost for each in self._members))
 
-    def _arrival(self, deed: SimulatedOperation, ending: SimulationResult) -> Arrival:
-        task = "promote" if deed.task == "promote" else "start"
-        last = self._durations.last(deed.resource, deed.node, task)
-        found = Arrival(deed.resource, deed.node, task, *((last.at, last.took_ms) if last is not None else (0, 0)))
+    def _arrival(self, operation: SimulatedOperation, ending: SimulationResult) -> Arrival:
+        task = "promote" if operation.task == "promote" else "start"
+        last = self._durations.last(operation.resource, operation.node, task)
+        found = Arrival(
+            operation.resource, operation.node, task, *((last.at, last.took_ms) if last is not None else (0, 0))
+        )
         if task != "promote":
             return found
-        sync, detail = self._sync_of(deed.resource, deed.node, ending)
+        sync, detail = self._sync_of(operation.resource, operation.node, ending)
         return replace(found, replica=detail, is_in_step=sync.has_all_data, sync=sync)
 
     def _sync_of(self, resource: str, node: str, ending: SimulationResult) -> tuple[Sync, str]:
@@ -400,7 +404,7 @@ class Forecaster:
         when it moves.
         """
         replica = self._replica_on.get((resource, node))
-        is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.deeds)
+        is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.operations)
         if replica is None or is_new:
             return Sync.UNKNOWN, "the instance would be newly started, and its storage may be empty or outdated"
         return replica.sync, replica.detail
@@ -437,7 +441,7 @@ class Forecaster:
         """Yield the nodes whose capacity would be exceeded because the placement strategy ignores utilization."""
         if self._cluster.options.placement_strategy != "default":
             return
-        targets = {deed.node for deed in ending.deeds if deed.task in ACTIVATING}
+        targets = {operation.node for operation in ending.operations if operation.task in ACTIVATING}
         used: dict[str, Counter[str]] = {}
         for name, primitive in self._primitives.items():
             for node in ending.places.nodes_of(name, promoted=False) & targets if primitive.utilization else ():
@@ -657,31 +661,31 @@ def _with_problems(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
 
 
 def _downtime_ms(
-    hit: list[ServicePart], ending: SimulationResult, deeds: dict[str, list[SimulatedOperation]], unnoticed_ms: int
+    hit: list[ServicePart], ending: SimulationResult, operations: dict[str, list[SimulatedOperation]], unnoticed_ms: int
 ) -> int:
     """Return the downtime, from when the first affected part of a service stops until the last one has recovered."""
     went, back = [], 0
     for part in hit:
-        done = deeds.get(part.name, [])
+        done = operations.get(part.name, [])
         if ending.gone.issuperset(part.nodes):
             went.append(-unnoticed_ms)
-        elif any(deed.task == "migrate_from" for deed in done):
+        elif any(operation.task == "migrate_from" for operation in done):
             continue  # A live migration causes no downtime.
         else:
-            went.append(min((deed.began for deed in done if deed.task in ("stop", "demote")), default=0))
+            went.append(min((operation.began for operation in done if operation.task in ("stop", "demote")), default=0))
         tasks = ("promote",) if part.promoted else ("start", "migrate_from")
-        ups = {deed.node: deed.ended for deed in done if deed.task in tasks}
+        ups = {operation.node: operation.ended for operation in done if operation.task in tasks}
         there = ending.places.nodes_of_part(part)
         back = max(back, min((at for node, at in ups.items() if node in there), default=0))
     return max(0, back - min(went, default=back))
 
 
-def _untouched(part: ServicePart, ending: SimulationResult, deeds: Iterable[SimulatedOperation]) -> set[str]:
+def _untouched(part: ServicePart, ending: SimulationResult, operations: Iterable[SimulatedOperation]) -> set[str]:
     """Return the nodes on which one primitive of a service stays in its required role throughout a simulated
     failover.
     """
     ends = ("stop", "migrate_to", "demote") if part.promoted else ("stop", "migrate_to")
-    left = {deed.node for deed in deeds if deed.task in ends}
+    left = {operation.node for operation in operations if operation.task in ends}
     return set(part.nodes).difference(left, ending.gone, ending.fenced)
 
 

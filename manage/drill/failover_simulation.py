@@ -65,15 +65,15 @@ class Placement(Struct):
         """Return the nodes on which a primitive of a service runs in the role that the service needs."""
         return frozenset().union(*(self.nodes_of(name, promoted=part.promoted) for name in part.primitives))
 
-    def apply(self, deed: SimulatedOperation) -> None:
+    def apply(self, operation: SimulatedOperation) -> None:
         """Update the placement with the effect of a completed operation."""
-        if deed.task in ACTIVATING:
-            table = self.promoted if deed.task == "promote" else self.active
-            table[deed.resource] = table.get(deed.resource, frozenset()) | {deed.node}
+        if operation.task in ACTIVATING:
+            table = self.promoted if operation.task == "promote" else self.active
+            table[operation.resource] = table.get(operation.resource, frozenset()) | {operation.node}
             return
-        for table in (self.promoted,) if deed.task == "demote" else (self.promoted, self.active):
-            if deed.resource in table:
-                table[deed.resource] -= {deed.node}
+        for table in (self.promoted,) if operation.task == "demote" else (self.promoted, self.active):
+            if operation.resource in table:
+                table[operation.resource] -= {operation.node}
 
     def without(self, nodes: Collection[str]) -> Placement:
         """Return a copy of the placement without the given nodes."""
@@ -86,7 +86,7 @@ class SimulationResult(Struct, frozen=True):
     """The final state of the cluster after a simulated failure, and the actions that led to it."""
 
     places: Placement
-    deeds: list[SimulatedOperation]
+    operations: list[SimulatedOperation]
     fenced: list[str]
     gone: frozenset[str]
     """The failed nodes and the guest nodes that they hosted."""
@@ -233,8 +233,10 @@ def merge_partitions(endings: Sequence[SimulationResult]) -> SimulationResult:
         return found
 
     places = Placement(joined(promoted=False), joined(promoted=True))
-    deeds = [deed for each in endings for deed in each.deeds if deed.node not in each.gone]
-    return SimulationResult(places, deeds, [name for each in endings for name in each.fenced], frozenset(), False, [])
+    operations = [operation for each in endings for operation in each.operations if operation.node not in each.gone]
+    return SimulationResult(
+        places, operations, [name for each in endings for name in each.fenced], frozenset(), False, []
+    )
 
 
 def _places(cluster: Cluster) -> Placement:
@@ -310,9 +312,9 @@ def _record_action(ending: SimulationResult, action: Action, began: int, ended: 
         left = ending.places.without(ending.fenced[-1:])
         ending.places.active, ending.places.promoted = left.active, left.promoted
     elif action.kind == RSC_OP and action.resource is not None and action.task in (*ACTIVATING, *_DEACTIVATING):
-        deed = SimulatedOperation(action.task, base_name(action.resource.id), action.node_name or "", began, ended)
-        ending.deeds.append(deed)
-        ending.places.apply(deed)
+        operation = SimulatedOperation(action.task, base_name(action.resource.id), action.node_name or "", began, ended)
+        ending.operations.append(operation)
+        ending.places.apply(operation)
 
 
 def _changed(state: ClusterState, changes: list[Change]) -> ClusterState:

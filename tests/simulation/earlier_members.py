@@ -13,11 +13,11 @@ from crmd.member.election import Election
 from crmd.peer_messages import (
     NO_TERM,
     Dampened,
+    FencerEnvelope,
     FilesAnswer,
     FilesOrder,
     JoinAck,
     JoinRequest,
-    OfFencer,
     OfRemote,
     PeerMessage,
     PrivateChanged,
@@ -49,7 +49,7 @@ def earlier_members(*names: str) -> AbstractContextManager[None]:
         return before if side._me in names else asked  # noqa: SLF001
 
     def hear_as_before(controller: Controller, sender: str, message: PeerMessage) -> None:
-        said = message.message if isinstance(message, OfFencer) else message
+        said = message.message if isinstance(message, FencerEnvelope) else message
         me = controller._me  # noqa: SLF001
         if me in names and sender not in names and isinstance(said, _SINCE):
             raise AssertionError(f"{me} runs release 0.1 and cannot decode {type(said).__name__} from {sender}")

@@ -7,6 +7,8 @@ from importlib import import_module
 
 import pytest
 
+from crmd import client, messages, peer_messages
+from heartbeat import file_changes
 from tests.lab.released import ROOT
 
 CONTRACTS = {
@@ -49,3 +51,14 @@ def test_released_names_can_be_imported(commit):
     names = list(offered(commit, page))
     assert ("cib.document", "Document") in names
     assert [f"{module}.{name}" for module, name in names if not hasattr(import_module(module), name)] == []
+
+
+def test_renamed_types_keep_their_released_names():
+    assert client.Client.look_around is client.Client.inspect_node
+    assert (messages.Errand, messages.LookAround) == (messages.NodeTask, messages.InspectNode)
+    assert peer_messages.ERRANDS == peer_messages.NODE_TASKS
+    assert peer_messages.OfFencer is peer_messages.FencerEnvelope
+    assert peer_messages.OfReplica is peer_messages.ReplicaEnvelope
+    assert file_changes.FilesTaken is file_changes.ReloadResult
+    assert file_changes.NodeNow is file_changes.NodeSnapshot
+    assert file_changes.RingNow is file_changes.CorosyncSnapshot

@@ -43,7 +43,7 @@ FORMATS = {
     "tools: login": (PACKED, "crmd.messages:Login"),
     "tools: from the controller": (PACKED, "crmd.messages:ClientReply"),
     "tools: to heartbeat": (PACKED, "heartbeat.messages:StatusQuery,StopNode,TakeFiles"),
-    "tools: from heartbeat": (PACKED, "heartbeat.messages:Status,Stopped,FilesTaken,NotPermitted"),
+    "tools: from heartbeat": (PACKED, "heartbeat.messages:Status,Stopped,ReloadResult,NotPermitted"),
     "daemons: controller to heartbeat": (PACKED, "heartbeat.messages:ControllerToHeartbeat"),
     "daemons: heartbeat to controller": (PACKED, "heartbeat.messages:HeartbeatToController"),
     "daemons: controller to executor": (PACKED, "lrmd.messages:ControllerToExecutor"),

@@ -14,7 +14,7 @@ from crmd.client import ClientError
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node
-from heartbeat.file_changes import NodeNow
+from heartbeat.file_changes import NodeSnapshot
 from heartbeat.ip_addresses import is_link_local, on_device
 from host.health.node_consistency import Aspect, compare, refused_nodes
 from host.health.node_inspection import addresses_by_node
@@ -92,7 +92,7 @@ def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
     )
 
 
-def _address_pairs(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
+def _address_pairs(own: NodeSnapshot | None, others: dict[str, NodeSnapshot]) -> list[AddressPair]:
     """Pair each local interface with the other members' addresses in the same subnet.
 
     Link-local addresses all share one subnet, so they are matched by the name of the cluster link instead.
@@ -112,7 +112,7 @@ def _address_pairs(own: NodeNow | None, others: dict[str, NodeNow]) -> list[Addr
     return list(ways.values())
 
 
-def wrong_names(document: Document, here: str, others: dict[str, NodeNow]) -> Iterator[Line]:
+def wrong_names(document: Document, here: str, others: dict[str, NodeSnapshot]) -> Iterator[Line]:
     """Report the node names that resolve to none of that node's addresses.
 
     A name often resolves to an address outside the cluster links, so such a node is asked for all its addresses.

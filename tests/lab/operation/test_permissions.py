@@ -53,7 +53,7 @@ OF_ROOT = "CIB_shadow_dir=/var/lib/pacemaker/cib CIB_shadow=roots cibadmin -Q"
 
 LOGIN = "CIB_server=${CIB_server:-127.0.0.1} CIB_ca_file=/etc/ca.pem CIB_user=${CIB_user:-{0}}"
 METADATA = 'from crmd.client import Client; Client.connect().metadata("ocf:heartbeat:Dummy")'
-LOOKING = 'from crmd.client import Client; Client.connect().look_around("node1")'
+LOOKING = 'from crmd.client import Client; Client.connect().inspect_node("node1")'
 CHANGING = "from crmd.client import Client; Client.connect().change_files(None, trial=True)"
 
 DEEDS: dict[Privilege, tuple[str, ...]] = {

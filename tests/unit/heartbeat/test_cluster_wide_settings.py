@@ -11,7 +11,7 @@ from heartbeat.config.cluster_wide_settings import cluster_wide_values, differen
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import with_node, without_node
 from heartbeat.config.reload_diff import compare_config
-from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
+from heartbeat.file_changes import LinkNow, NodeSnapshot, ReloadResult
 from heartbeat.preflight_checks import check_all
 from host.health.node_consistency import compare, unused_addresses
 from ipc.files.node_directories import NodeDirectories
@@ -30,7 +30,9 @@ def member(name: str, running: str = "", file: str = "", named: tuple[str, ...] 
     others = tuple(each for each in NODES if each != name)
     link = LinkNow("ucast eth0", f"10.0.0.{name[1]}", others, others, (*(f"10.0.0.{n[1]}" for n in others), *named))
     later, settings = compare_config(config(running), config(file)).later, settings_of(config(running), config(file))
-    return NodeFiles(name, FilesTaken(0, True, later=later, now=NodeNow("1", 0, NODES, (link,)), settings=settings))
+    return NodeFiles(
+        name, ReloadResult(0, True, later=later, now=NodeSnapshot("1", 0, NODES, (link,)), settings=settings)
+    )
 
 
 def told(*members: NodeFiles) -> list[str]:

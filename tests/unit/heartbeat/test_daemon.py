@@ -15,7 +15,7 @@ from typing import TypeVar
 import msgspec
 import pytest
 
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import Status, StatusQuery
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
@@ -75,12 +75,12 @@ class Node:
         except (DaemonUnreachable, TimeoutError):
             return None
 
-    def reload(self) -> FilesTaken:
+    def reload(self) -> ReloadResult:
         with BlockingConnection(self.directories.heartbeat_socket, PATIENCE_S) as connection:
             connection.send(msgspec.msgpack.encode(TakeFiles()))
-            return msgspec.msgpack.decode(connection.receive(), type=FilesTaken)
+            return msgspec.msgpack.decode(connection.receive(), type=ReloadResult)
 
-    def edit(self, name: str, old: str, new: str) -> FilesTaken:
+    def edit(self, name: str, old: str, new: str) -> ReloadResult:
         path = self.directories.config / name
         path.write_text(path.read_text().replace(old, new))
         return self.reload()

@@ -11,7 +11,7 @@ from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, wit
 from heartbeat.config.reload_diff import compare_config, compare_keys
 from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair, new_secret, wrap_key
 from heartbeat.daemon.reload import ActiveConfig, prepare_reload
-from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode, TakeFiles
+from heartbeat.file_changes import AddNode, FileChange, ReloadResult, RemoveNode, TakeFiles
 from ipc.files.node_directories import NodeDirectories
 
 HA_CF = """\
@@ -111,7 +111,7 @@ def test_dry_run_reports_the_effect_of_a_change(tmp_path: Path, change: FileChan
     (tmp_path / "authkeys").chmod(0o600)
     running = ActiveConfig("n1", None, directories, config(text), keys(b"auth 1\n1 sha1 secret"), ())
     told = prepare_reload(TakeFiles(7, change, trial=True), running, WrappingKeyPair())
-    assert isinstance(told, FilesTaken)
+    assert isinstance(told, ReloadResult)
     assert (told.number, told.ok, told.changes, told.problems) == (7, True, changes, ())
     assert (tmp_path / "ha.cf").read_text() == text
 

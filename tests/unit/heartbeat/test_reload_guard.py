@@ -16,7 +16,7 @@ from heartbeat.daemon.native_stack import HeartbeatDaemon
 from heartbeat.daemon.reload import ActiveConfig, prepare_reload
 from heartbeat.daemon.watchdog_feeder import save_reset_promise
 from heartbeat.events import DurableState
-from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.network.links import LastHeard, plan_links
 from heartbeat.preflight_checks import check_files
 from heartbeat.realtime_scheduling import boot_clock
@@ -76,7 +76,7 @@ def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
     ],
 )
 def test_keys_are_applied_only_if_the_peer_stays_connected(tmp_path, monkeypatch, old, new, peer, is_safe):
-    trials = {"n2": FilesTaken(0, True, keys=shown(new), keys_in_force=shown(peer))} if peer else {}
+    trials = {"n2": ReloadResult(0, True, keys=shown(new), keys_in_force=shown(peer))} if peer else {}
     monkeypatch.setattr(reload_safety_check, "member_trials", lambda _: trials)
     assert is_applied(tmp_path, old, new) == is_safe
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from crmd.messages import NodeFiles
-from heartbeat.file_changes import Death, FilesTaken, Keys, KeyShown, LinkNow, NarrowPath, NodeNow, RefusedSender
+from heartbeat.file_changes import Death, Keys, KeyShown, LinkNow, NarrowPath, NodeSnapshot, RefusedSender, ReloadResult
 from host.health.node_consistency import compare, refused_nodes
 
 KEYS = Keys(1, (KeyShown(1, "aes256-gcm", b"one"),), b"")
@@ -15,7 +15,7 @@ def member(name: str, other: str) -> NodeFiles:
     """One of two nodes of which all is right."""
     addresses = {"n1": "10.0.0.1", "n2": "10.0.0.2"}
     link = LinkNow("ucast eth0", addresses[name], (other,), (other,), (addresses[other],))
-    return NodeFiles(name, FilesTaken(0, True, keys=KEYS, now=NodeNow("1", 1_000_000, ("n1", "n2"), (link,))))
+    return NodeFiles(name, ReloadResult(0, True, keys=KEYS, now=NodeSnapshot("1", 1_000_000, ("n1", "n2"), (link,))))
 
 
 ONE, TWO = member("n1", "n2"), member("n2", "n1")
@@ -76,7 +76,9 @@ def test_link_lost_by_one_node_is_one_finding() -> None:
     three = [
         NodeFiles(
             name,
-            FilesTaken(0, True, now=NodeNow("1", 0, nodes, (LinkNow("bcast eth1", "", links[name], links[name]),))),
+            ReloadResult(
+                0, True, now=NodeSnapshot("1", 0, nodes, (LinkNow("bcast eth1", "", links[name], links[name]),))
+            ),
         )
         for name in nodes
     ]

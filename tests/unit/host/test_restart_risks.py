@@ -9,13 +9,13 @@ from crmsh.levels import cluster
 from crmsh.levels.framework.command_framework import CommandError
 from crmsh.levels.operation import cluster_restart
 from heartbeat import command
-from heartbeat.file_changes import RingNow
+from heartbeat.file_changes import CorosyncSnapshot
 from host.restarting.risks import ClusterFacts, restart_risks
 from manage.drill.quorum import Votes
 from tests.unit.heartbeat.test_cluster_wide_settings import NODES, member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys
 
-RING = RingNow(conf=b"conf", key=b"key", ring=NODES)
+RING = CorosyncSnapshot(conf=b"conf", key=b"key", ring=NODES)
 
 
 def facts(voters=3, online=3, **more):
@@ -84,7 +84,7 @@ def test_edited_corosync_files():
     cipher = replace(RING, conf=b"new", not_in_force=("totem.crypto_cipher",))
     assert not risks(on_corosync(RING, RING, RING))
     assert "key file differs" in risks(on_corosync(replace(RING, key=b"new"), RING, RING))
-    assert "would fail to restart" in risks(on_corosync(RingNow(trouble="typo"), RING, RING))
+    assert "would fail to restart" in risks(on_corosync(CorosyncSnapshot(trouble="typo"), RING, RING))
     assert "could not rejoin" in risks(on_corosync(cipher, cipher, cipher))
     assert "could not rejoin" in risks(on_corosync(cipher, RING, RING), 3)
     assert not risks(on_corosync(cipher, cipher, cipher), 3)

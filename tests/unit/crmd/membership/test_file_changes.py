@@ -13,7 +13,7 @@ from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.authkeys_editing import CannotChange
 from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.reload import changed_keys
-from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, FilesTaken, SealWith, TakeFiles
+from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, ReloadResult, SealWith, TakeFiles
 from lab.simulator.scripted_cluster import Stage
 from manage.actions.key_rotation import rotate_key
 from tests.unit.crmd.stack import STACK, cib
@@ -36,7 +36,7 @@ class Files:
         assert keys is not None
         return keys
 
-    def take(self, name: str, take: TakeFiles) -> FilesTaken:
+    def take(self, name: str, take: TakeFiles) -> ReloadResult:
         data, lock = self.data[name], self.locks[name]
         running = self.running or self.keys(name)
         try:
@@ -45,13 +45,13 @@ class Files:
             if isinstance(take.change, AddKey | SealWith | DropKeys):
                 data = changed_keys(data, self.keys(name), take.change, name, lock)
         except (CannotChange, BadBox) as error:
-            return FilesTaken(take.number, ok=False, problems=(str(error),))
+            return ReloadResult(take.number, ok=False, problems=(str(error),))
         if not take.trial:
             self.data[name] = data
             self.all_hear_each_other()
         keys = parse_authkeys(data, Path("authkeys")).keys
         assert keys is not None
-        return FilesTaken(take.number, ok=True, keys=lock.show(keys), keys_in_force=lock.show(running))
+        return ReloadResult(take.number, ok=True, keys=lock.show(keys), keys_in_force=lock.show(running))
 
     def all_hear_each_other(self) -> None:
         for one in self.data:

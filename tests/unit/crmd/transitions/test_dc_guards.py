@@ -3,7 +3,7 @@
 from cib.configuration import node_id
 from cib.typed_views.status_view import node_states, resource_history
 from crmd.messages import UpdateAttribute
-from crmd.peer_messages import NO_TERM, ForwardAnswer, JoinRequest, OfFencer, Offer, Order, Term, decode, encode
+from crmd.peer_messages import NO_TERM, FencerEnvelope, ForwardAnswer, JoinRequest, Offer, Order, Term, decode, encode
 from heartbeat.messages import Transmit
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, running_cluster, three
@@ -115,7 +115,7 @@ def test_a_held_member_that_survives_its_fencing_gets_no_actions(monkeypatch):
     cluster = three(stonith=True)
     cluster.fence_ms = 3000
     monkeypatch.setattr(cluster.power, "_switch", lambda *_: True)  # The device succeeds, but the node keeps running.
-    intercept(cluster, OfFencer, deliver=False)
+    intercept(cluster, FencerEnvelope, deliver=False)
     standby(cluster, "n3")
     cluster.run(1000)
     cluster.install("n1", "n2", lost=("n3",))

@@ -3,7 +3,7 @@
 import pytest
 
 from crmsh.levels.operation import cluster_check
-from heartbeat.file_changes import LinkNow, NodeNow
+from heartbeat.file_changes import LinkNow, NodeSnapshot
 from manage.status.health_finding import UNSEEN, WRONG
 
 
@@ -13,5 +13,5 @@ from manage.status.health_finding import UNSEEN, WRONG
 def test_name_may_resolve_to_an_address_outside_the_cluster_links(monkeypatch, reported, levels):
     monkeypatch.setattr(cluster_check, "addresses_of", lambda _: ("192.0.2.2",))
     monkeypatch.setattr(cluster_check, "addresses_by_node", lambda _, nodes: dict.fromkeys(nodes, reported))
-    peer = NodeNow("1", 0, (), (LinkNow("ucast eth1", "10.0.0.2", (), ()),))
+    peer = NodeSnapshot("1", 0, (), (LinkNow("ucast eth1", "10.0.0.2", (), ()),))
     assert [line.level for line in cluster_check.wrong_names(None, "n1", {"n2": peer})] == levels

@@ -8,7 +8,7 @@ from crmd.client import ClientError
 from crmd.messages import Failed, Fence, QueryDevices
 from crmd.recorded.fencer_adapter import devices_of
 from crmsh.tools import stonith_admin
-from heartbeat.file_changes import FilesTaken, NodeNow, WatchdogNow
+from heartbeat.file_changes import NodeSnapshot, ReloadResult, WatchdogNow
 from manage.actions.edit_configuration import edit
 from manage.actions.fence_device_checks import last_test
 from manage.actions.fence_registration import register_level
@@ -104,7 +104,7 @@ def test_a_reader_cannot_make_the_controller_run_agents():
 def test_fence_test_checks_watchdogs(state, failed, message):
     def take_files(node, request):
         watchdog = state if node == "n3" else WatchdogNow(5000, 3000, 0, True, True)
-        return FilesTaken(request.number, True, now=NodeNow("1", 0, (), (), watchdog=watchdog))
+        return ReloadResult(request.number, True, now=NodeSnapshot("1", 0, (), (), watchdog=watchdog))
 
     cluster = cluster_with(f"{ENABLED} fencing-watchdog-timeout=10s", take_files=take_files)
     result = crm(cluster, "cluster fence-test")

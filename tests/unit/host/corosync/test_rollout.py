@@ -8,7 +8,7 @@ import pytest
 from crmd.messages import FilesChanged, NodeFiles
 from heartbeat.config.corosync_conf import config_digest, decoded, parse
 from heartbeat.corosync.timeouts import read_timeouts
-from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
+from heartbeat.file_changes import CorosyncSnapshot, LinkNow, NodeSnapshot, ReloadResult
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import compare
@@ -27,7 +27,7 @@ class Members:
         text = reduce(added, range(2, listed + 1), node_list.new_conf("shop", "n1", ["10.0.0.1"]))
         path.write_text(text)
         names = tuple(f"n{number}" for number in range(1, running + 1))
-        ring = RingNow(
+        ring = CorosyncSnapshot(
             conf=config_digest(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text))
         )
         self.rings = dict.fromkeys(names, ring)
@@ -56,16 +56,16 @@ class Members:
     def taken(self, name, problems):
         peers = tuple(other for other in self.rings if other != name)
         link = LinkNow(f"ring0 10.0.0.{name[1]}", f"10.0.0.{name[1]}", peers, peers)
-        return FilesTaken(
+        return ReloadResult(
             0,
             not problems,
             problems=problems,
-            now=NodeNow("1", 0, (), (link,), ring=self.rings[name], watchdog=self.watchdog),
+            now=NodeSnapshot("1", 0, (), (link,), ring=self.rings[name], watchdog=self.watchdog),
         )
 
     def tell(self, name, **values):
-        self.rings[name] = RingNow(
-            **{key: getattr(self.rings[name], key) for key in RingNow.__struct_fields__} | values
+        self.rings[name] = CorosyncSnapshot(
+            **{key: getattr(self.rings[name], key) for key in CorosyncSnapshot.__struct_fields__} | values
         )
 
 
