@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.replica_messages import Outcome
-from cib.typed_views.change_events import classify
+from cib.typed_views.change_events import AttributeChanged, classify
 from crmd.dc.abort_reasons import abort_for
 from crmd.dc.action_execution import PATIENCE_TIMER, Execution
 from crmd.dc.attribute_dampening import DAMPEN_TIMER
@@ -348,7 +348,11 @@ class DcTerm:
         """Abort the transition if an external CIB change affects scheduling."""
         self.coordinator.clients.dampening.check_delays(now)
         self.coordinator.execution.claims.others_changed(change.patch)
-        if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
+        changes = classify(change.patch, self._cib.document)
+        for each in changes:
+            if isinstance(each, AttributeChanged):
+                self.coordinator.join.add_late_attribute(each.node, each.name, each.value)
+        if abort := abort_for(self.coordinator.private.others_changed(changes)):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:

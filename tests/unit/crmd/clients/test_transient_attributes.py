@@ -4,7 +4,7 @@ import pytest
 
 from cib.configuration import node_id
 from cib.requests import Request
-from crmd.messages import ApplyCib, Failed, UpdateAttribute
+from crmd.messages import ApplyCib, Done, Failed, UpdateAttribute
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, running_cluster
 
@@ -99,3 +99,21 @@ def test_node_lookup_is_case_insensitive() -> None:
     cluster = written("n2")
     cluster.ask("n1", UpdateAttribute(2, "N2", "standby", "off", "reboot"))
     assert values(cluster) == ["off"]
+
+
+@pytest.mark.parametrize("value", ["new", None])
+@pytest.mark.parametrize("delay_ms", [0, 1004])
+def test_update_during_a_dc_change_is_not_reverted_by_the_join(value, delay_ms):
+    cluster = running_cluster("n1", "n2", "n3", cib=cib())
+    for node in ("n2", "n3"):
+        cluster.ask(node, UpdateAttribute(1, node, "score", "old", "reboot"))
+    assert values(cluster) == ["old", "old"]
+    assert cluster.acting_dc() == "n1"
+    cluster.crash_and_view("n1")
+    cluster.run(delay_ms)
+    for node in ("n2", "n3"):
+        cluster.ask(node, UpdateAttribute(2, node, "score", value, "reboot"))
+    cluster.run(5000)
+    assert [reply for _, _, reply in cluster.answers[-2:]] == [Done(2), Done(2)]
+    found = cluster.controller("n2").document.root.xpath("//nvpair[@name='score']/@value")
+    assert found == ([value, value] if value else [])
