@@ -22,7 +22,7 @@ from crmd.incidents.storage import DIRECTORY, IncidentFiles
 from crmsh.invocation import preferences
 from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
-from host.corosync import local_corosync
+from host.corosync import local_corosync, log_reading
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.cib_backend import Backend, BackendError
@@ -243,12 +243,10 @@ class NodeCollector:
         )
         self._write("corosync.txt", self._masking.raw("".join(map(_command_output, OF_COROSYNC))))
         with suppress(Failure):  # already reported above
-            root = local_corosync.read_root()
-            # Corosync creates an empty file even with `to_logfile: no`.
-            if (log := root.get("logging.logfile")) and (
-                root.get("logging.to_logfile") == "yes" or (os.path.exists(log) and os.path.getsize(log))
-            ):
-                self._log(Path(log), "corosync.log")
+            if log := log_reading.log_file():
+                self._log(log, "corosync.log")
+            elif text := log_reading.journal(f"--since=@{self._request.since}", f"--until=@{self._request.until}"):
+                self._write("corosync.log", self._masking.text(text))
 
     def _system_log(self) -> None:
         since, until = self._request.since, self._request.until

@@ -48,7 +48,8 @@ quorum {{
 
 logging {{
     to_syslog: yes
-    to_logfile: yes
+    # Corosync hangs while the disk of its log file is stalled.
+    to_logfile: no
     logfile: {log}
     timestamp: hires
 }}

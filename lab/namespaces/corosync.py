@@ -32,6 +32,7 @@ OVERRIDES = {
     # Lab nodes have no syslog daemon.
     "logging.to_syslog": "no",
     # Failed tests print this log, which must not depend on a directory of the distribution.
+    "logging.to_logfile": "yes",
     "logging.logfile": LOG,
 }
 """How every lab differs from a real cluster. Individual tests override only these further values:

@@ -31,7 +31,7 @@ from crmsh.tools.corosync_emulation import query_stack
 from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, with_value, without_value
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
 from heartbeat.corosync import config_files
-from host.corosync import local_corosync, node_list
+from host.corosync import local_corosync, log_reading, node_list
 from host.corosync.config_change_risks import Risk, file_risks
 from host.corosync.config_rollout import Rollout, refuse
 from host.health.link_status import Ring
@@ -54,7 +54,6 @@ _STATUS = {
 }
 _NO_QUORUM = 2
 """Exit code with which corosync-quorumtool reports a valid status without quorum."""
-_LOG_BYTES_MAX = 4 << 20
 _FILE_S = 60.0
 _NEXT = "only this node's file was changed: to apply it, run 'crm corosync push', then 'crm corosync reload'"
 
@@ -325,17 +324,8 @@ def _check_reload(session: ShellSession) -> None:
 
 
 def log(session: ShellSession, arguments: list[str]) -> None:
-    """Print the end of Corosync's log file."""
-    name = local_corosync.read_root().get("logging.logfile")
-    if not name:
-        raise CommandError("logging.logfile is not set in corosync.conf: run 'journalctl -u corosync' to see the log")
-    try:
-        with open(name, "rb") as file:
-            begin = file.seek(max(0, os.fstat(file.fileno()).st_size - _LOG_BYTES_MAX))
-            data = file.read(_LOG_BYTES_MAX)
-    except OSError as error:
-        raise CommandError(f"cannot read {name}: {error.strerror}") from None
-    text = (data.partition(b"\n")[2] if begin else data).decode(errors="replace")
+    """Print the end of Corosync's log."""
+    text = log_reading.recent_log()
     session.report(Text(text), text)
 
 

@@ -28,7 +28,7 @@ class Site:
         edit = r's#=/run/#=/dev/shm/#; /^journal() {/a echo "agent: $1" >>"${HA_LOGFILE:-/dev/null}" || exit 1'
         for node in lab.nodes.values():
             node.run(["sed", "-i", edit, "/usr/lib/ocf/resource.d/lab/Logged"])
-        if lab.engine == "corosync" and kind == "log":  # Corosync itself hangs on a stalled log file.
+        if lab.engine == "corosync" and kind == "log":  # Restore the default, which the lab overrides.
             for name in cluster.names:
                 lab[name].run(["sed", "-i", "s/to_logfile: yes/to_logfile: no/", "/etc/corosync/corosync.conf"])
         self.disk = NodeDisk(lab, lab[bad], DIRECTORIES[kind])

@@ -39,7 +39,7 @@ def test_cluster_is_created_over_ssh_and_dissolved() -> None:
         site.do("rm -r /etc/os-release /var/log/corosync; echo ID=rhel >/etc/os-release; mkdir -p /var/log/cluster")
         site.everywhere("rm -rf /var/log/cluster; echo 'echo Welcome' >.bashrc", ("node2", "node3"))
         assert "INFO" not in site.do(f"{init} -q -A {ADMIN_IP} 2>&1")
-        site.everywhere("test -s /var/log/cluster/corosync.log", ("node1", "node2"))
+        site.everywhere("test -e /var/log/cluster/corosync.log", ("node1", "node2"))
 
         site.configure("property stonith-enabled=false\nlocation pinned admin-ip -inf: node2")
         assert site.wait_running("admin-ip") == "node1"

@@ -68,7 +68,7 @@ def test_cluster_on_corosync_fails_over(layout: str, init_scripts: str) -> None:
     with machines() as site:
         install(site, layout, init_scripts)
         site.form(engine="corosync")
-        site.everywhere("test -s /var/log/cluster/corosync.log; test ! -e /var/log/corosync")
+        site.everywhere("test -e /var/log/cluster/corosync.log; test ! -e /var/log/corosync")
         assert_service_fails_over(site, init_scripts)
 
 

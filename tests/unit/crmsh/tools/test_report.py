@@ -347,6 +347,7 @@ def test_disabled_corosync_log_is_omitted_if_empty(
     monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
     monkeypatch.setattr("host.corosync.local_corosync.read_text", lambda: conf)
     monkeypatch.setattr("crmsh.tools.report_collector.OF_COROSYNC", ())
+    monkeypatch.setattr("host.corosync.log_reading.journal", lambda *_: "")
     assert (collect(cib)[0] / "corosync.log").exists() == bool(content)
 
 
