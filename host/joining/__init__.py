@@ -11,7 +11,6 @@
 - `host_facts`, `config_file_transfer`, `node_service_control`, `node_removal`: the local machine's properties, files
   and daemons
 - `firewalld`: opening and closing the cluster's ports
-- `membership_lock`: serialisation of joins and other membership changes
 - `remote_node_session`, `remote_node_admission`, `remote_node_client`, `remoted_control`: the join of a remote node
 - `ca_distribution`, `ca_rotation`: the certificate authority for remote nodes
 """

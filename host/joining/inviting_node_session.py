@@ -10,7 +10,6 @@ from host.joining.connection import JoinConnection
 from host.joining.link_check import MARKER_BYTES, PathTest, headers_bytes
 from host.joining.link_check_sockets import PathEnds, Probes
 from host.joining.member_admission import MemberAdmission
-from host.joining.membership_lock import MembershipLock, pause
 from host.joining.messages import (
     Admitted,
     Busy,
@@ -24,6 +23,7 @@ from host.joining.messages import (
     TryPaths,
 )
 from ipc import exit_codes
+from manage.actions.cluster_lock import ClusterLock, pause
 from manage.common.tool_error import Failure
 
 NEXT_S = 600.0
@@ -44,7 +44,7 @@ class JoinSession:
         visitor: JoinConnection,
         machine: Machine,
         admit: Callable[[], None],
-        lock: MembershipLock,
+        lock: ClusterLock,
     ) -> None:
         """Create the inviting node's handler for one join attempt.
 

@@ -18,7 +18,6 @@ from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
 from host.joining.inviting_node_session import JoinSession
 from host.joining.member_admission import MemberAdmission
-from host.joining.membership_lock import MembershipLock
 from host.joining.messages import PROTOCOL, Knock, Refused
 from host.joining.remote_node_admission import RemoteAdmission
 from host.joining.remote_node_session import RemoteJoinSession
@@ -28,6 +27,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
+from manage.actions.cluster_lock import ClusterLock
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure, format_os_error
 
@@ -115,7 +115,7 @@ class JoinListener:
         if knock.proof:
             return MembershipConfirmation(self._directories, visitor, knock, name)
         if kind == "member":
-            lock = MembershipLock(f"the join of {machine.name}")
+            lock = ClusterLock(f"the join of {machine.name}")
             return JoinSession(MemberAdmission(self._directories), visitor, machine, self._admit, lock)
         cluster = RemoteAdmission(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
         return RemoteJoinSession(cluster, visitor, machine)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from contextlib import nullcontext
 from typing import Literal
 
 from msgspec import Struct
@@ -14,11 +15,12 @@ from host.rolling_restart import checks, run_state, service
 from host.rolling_restart.run_state import Event, Run
 from host.rolling_restart.steps import OUT_OF_SERVICE
 from ipc import exit_codes
+from manage.actions import cluster_lock
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import advise
 from manage.common.tool_error import Failure
-from manage.drill.live.preflight import Readiness, reject_concurrent_drill
+from manage.drill.live.preflight import Readiness
 from manage.drill.live.runner import failure_keys
 from manage.replication.redis_state_collection import check_replication
 from manage.replication.replica_sync_state import Replica, Sync
@@ -27,6 +29,7 @@ from manage.status.service_status import read_status_with_services
 
 IDLE_MS = 60_000
 """How long to wait for a busy cluster before making the plan."""
+_PURPOSE = "a rolling restart"
 _FORCE = advise(
     "Check the replication yourself, then repeat the command with --force",
     risk="Promoting an instance that is not in sync loses data.",
@@ -67,7 +70,8 @@ def plan(
     backend: Backend, run: Run, tell: Callable[[str], None], *, force: bool
 ) -> tuple[tuple[NodePlan, ...], list[str]]:
     """Order and check the nodes of a new run, without changing the cluster. Return the plan and the warnings."""
-    reject_concurrent_drill(backend.parsed())
+    cluster_lock.reject_unfinished(backend.parsed())
+    cluster_lock.wait_until_free(tell)
     backend.client().wait_idle(IDLE_MS)
     document = backend.parsed()
     status, replicas = read_status_with_services(document), check_replication(document, is_live=True)
@@ -116,9 +120,9 @@ def _unknown_replication(replicas: list[Replica], results: list[Readiness]) -> d
 def start(backend: Backend, run: Run) -> None:
     """Claim the cluster for a planned run, and start its coordinator."""
     try:
-        backend.apply([record.create(backend.parsed(), run.record)])
+        cluster_lock.hand_over(backend, _PURPOSE, [record.create(backend.parsed(), run.record)])
     except Failure:
-        reject_concurrent_drill(backend.parsed())
+        cluster_lock.reject_unfinished(backend.parsed())
         raise
     try:
         with run_state.locked():  # The coordinator of an aborted run may still be exiting.
@@ -140,7 +144,7 @@ def resumable(backend: Backend) -> Run:
     return run
 
 
-def resume(backend: Backend, run: Run, *, force: bool) -> None:
+def resume(backend: Backend, run: Run, tell: Callable[[str], None], *, force: bool) -> None:
     """Continue a run that `resumable` returned."""
     with run_state.locked():
         if (stored := run_state.load()) is None or (stored.key, stored.events) != (run.key, run.events):
@@ -153,7 +157,9 @@ def resume(backend: Backend, run: Run, *, force: bool) -> None:
             each.name == run.node and patching_step(each) == BEGIN for each in nodes
         ):
             run.phase = "check"
-        _save_as_running(backend, run, f"resumed at {run.node} (step: {run.phase})")
+        # If the coordinator was killed, its record still holds the cluster-wide lock.
+        with cluster_lock.locked(_PURPOSE, tell) if _unfinished(backend).is_stopped else nullcontext():
+            _save_as_running(backend, run, f"resumed at {run.node} (step: {run.phase})")
     service.start()
 
 

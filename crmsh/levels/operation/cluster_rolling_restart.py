@@ -132,7 +132,7 @@ def _resume(session: ShellSession, options: Parsed) -> None:
     run = control.resumable(session.backend)
     shown = len(run.events)
     _apply_options(run, options)
-    control.resume(session.backend, run, force=session.force)
+    control.resume(session.backend, run, session.info, force=session.force)
     _follow(session, run.key, shown, detach=options.has("detach"))
 
 

@@ -1,15 +1,19 @@
-"""The lock that serializes joins, on simulated controllers."""
+"""The cluster-wide lock, on simulated controllers."""
 
 from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
 
+from cib import operations
+from cib.document import Document
+from crmd import running_drill_record
 from crmd.client import ClientError
 from crmd.messages import Failed, QueryPrivate, UpdateAttribute
 from crmd.peer_messages import ABILITIES
-from host.joining.membership_lock import STALE_S, WAIT_S_MAX, MembershipLock
 from lab.simulator.scripted_cluster import Stage
+from manage.actions import rolling_restart_record
+from manage.actions.cluster_lock import STALE_S, WAIT_S_MAX, ClusterLock
 from tests.unit.crmd.stack import cib
 
 
@@ -18,7 +22,8 @@ class Claimant:
 
     def __init__(self, stage, node):
         self.stage, self.node, self.now, self.before_write = stage, node, 0, []
-        self.lock = MembershipLock("a join", lambda: nullcontext(self), lambda: self.now)
+        self.quorate, self.document = True, Document.from_bytes(cib(nodes=stage.names).encode(), "the CIB")
+        self.lock = ClusterLock("a join", lambda: nullcontext(self), lambda: self.now)
 
     def ask(self, request):
         self.stage.answers.clear()
@@ -29,7 +34,10 @@ class Claimant:
         return reply
 
     def state(self):
-        return SimpleNamespace(all_know=ABILITIES)
+        return SimpleNamespace(all_know=ABILITIES, quorate=self.quorate)
+
+    def query(self):
+        return self.document.to_bytes()
 
     def attributes_in_memory(self, name=""):
         return self.ask(QueryPrivate(1, name=name))
@@ -42,7 +50,7 @@ class Claimant:
 
 @pytest.fixture
 def pair(monkeypatch):
-    monkeypatch.setattr(MembershipLock, "_keep_renewing", lambda _: None)
+    monkeypatch.setattr(ClusterLock, "_keep_renewing", lambda _: None)
     stage = Stage("n1", "n2", "n3", cib=cib(nodes=("n1", "n2", "n3")))
     stage.boot(*stage.names)
     stage.run(20)
@@ -90,3 +98,30 @@ def test_the_wait_is_bounded(pair):
     second.now = WAIT_S_MAX + 1
     with pytest.raises(ClientError, match="still in progress"):
         second.lock.try_acquire()
+
+
+def drill(document):
+    return running_drill_record.write(document, running_drill_record.DrillMark("k", "move", "n1", "root", "n2", 0))
+
+
+def rolling_restart(document, is_stopped=False):
+    record = rolling_restart_record.RollingRecord("k", "n2", "n1", "update", is_stopped)
+    return [rolling_restart_record.create(document, record)]
+
+
+@pytest.mark.parametrize("record", [drill, rolling_restart])
+def test_a_record_holds_the_lock_even_if_it_appears_during_the_claim(pair, record):
+    first, _ = pair
+    first.before_write.append(lambda: operations.perform(first.document, record(first.document), validator=None))
+    with pytest.raises(ClientError, match="is in progress"):
+        first.lock.try_acquire()
+    first.lock.release()
+    assert first.attributes_in_memory().values == ()
+
+
+@pytest.mark.parametrize(("is_stopped", "quorate"), [(True, True), (False, False)])
+def test_repairs_are_possible_while_a_rolling_restart_cannot_continue(pair, is_stopped, quorate):
+    first, _ = pair
+    first.quorate = quorate
+    operations.perform(first.document, rolling_restart(first.document, is_stopped), validator=None)
+    assert not first.lock.try_acquire()

@@ -1,0 +1,233 @@
+"""The cluster-wide lock, which lets only one procedure change or restart nodes at a time.
+
+For example, a joining node would miss a concurrent change of the keys, and removing a node during a rolling restart
+could cost the quorum.
+
+A process claims the lock by setting a private node attribute, and holds it if it then sees no other claim. The DC sends
+each attribute change to all members before it answers, so of two claimants at least one sees the other. Private
+attributes survive a change of the DC and disappear with their node. The holder keeps changing its claim, so that the
+claim of a killed process can be recognized without comparing clocks.
+
+Live drills and rolling restarts outlive their command. They write their CIB record while they hold a claim, and the
+record then holds the lock in place of the claim.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
+
+from cib.document import Document
+from cib.requests import Request
+from crmd import running_drill_record
+from crmd.client import Client, ClientError
+from crmd.peer_messages import PRIVATE_ATTRIBUTES
+from crmd.remote_access.remote_node_certificates import is_remote_machine
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.actions import rolling_restart_record
+from manage.cib_backend import Backend
+from manage.common.tool_error import Failure
+
+PREFIX = "membership-lock-"
+"""The start of a claim's attribute name, which released versions use too."""
+RENEW_S = 5.0
+STALE_S = 60.0
+"""A claim that stays unchanged for this long is abandoned. A renewal can wait 30 seconds for a new DC."""
+WAIT_S_MAX = 1800.0
+HANDOVER_WAIT_S = 10.0
+"""How long a procedure that has already made its plan waits for the lock."""
+_is_held: ContextVar[bool] = ContextVar("is_held", default=False)
+
+
+@contextmanager
+def locked(purpose: str, notify: Callable[[str], None], wait_s: float = WAIT_S_MAX) -> Iterator[None]:
+    """Hold the lock during a `with` block. Blocks may be nested. Raises Failure.
+
+    `notify` receives a message while the lock is busy. A machine that is not a running member takes no lock.
+    """
+    if _is_held.get() or not _is_running_member():
+        yield
+        return
+    lock, token = ClusterLock(purpose, _connect_locally, wait_s=wait_s), _is_held.set(True)
+    try:
+        _wait(lock.try_acquire, notify)
+        yield
+    finally:
+        _is_held.reset(token)
+        lock.release()
+
+
+def wait_until_free(notify: Callable[[str], None]) -> None:
+    """Wait until no command holds the lock, before planning a drill or a rolling restart. Raises Failure."""
+    if _is_running_member():
+        _wait(ClusterLock("", _connect_locally).holder, notify)
+
+
+def hand_over(backend: Backend, purpose: str, record: Sequence[Request]) -> None:
+    """Take the lock, and pass it to the CIB record that the requests write. Raises Failure."""
+    with locked(purpose, lambda _: None, HANDOVER_WAIT_S):
+        backend.apply(record)
+
+
+def reject_unfinished(document: Document) -> None:
+    """Raise Failure if the CIB has the record of a drill or of a rolling restart, even a stopped one."""
+    if text := _recorded_holder(document, with_stopped=True):
+        raise Failure(exit_codes.EXISTS, text)
+
+
+def _recorded_holder(document: Document, *, with_stopped: bool) -> str:
+    if (rolling := rolling_restart_record.read(document)) is not None and (with_stopped or not rolling.is_stopped):
+        return rolling.remedy.after(f"{rolling.text}, and must finish or be aborted first")
+    if (drill := running_drill_record.read(document)) is not None:
+        return f"{drill.text} is in progress, started from {drill.origin}. Try again when the drill has finished"
+    return ""
+
+
+def _connect_locally() -> Client:
+    return Client.connect(NodeDirectories.from_environment())
+
+
+def _is_running_member() -> bool:
+    try:
+        with _connect_locally() as client:
+            return bool(client.state().members) and not is_remote_machine(NodeDirectories.from_environment().config)
+    except ClientError:
+        return False
+
+
+def _wait(attempt: Callable[[], str], notify: Callable[[str], None]) -> None:
+    announced = ""
+    try:
+        while holder := attempt():
+            if holder != announced:
+                notify(f"waiting for {holder}")
+            announced = holder
+            pause()
+    except ClientError as error:
+        raise Failure(error.rc, error.text, error.details) from None
+
+
+def pause() -> None:
+    """Sleep before the next attempt to take the lock, for a random time so that competing processes do not collide
+    again.
+    """
+    time.sleep(random.uniform(0.3, 1.5))
+
+
+class ClusterLock:
+    """One process's handle on the cluster-wide lock.
+
+    Methods raise ClientError unless stated otherwise.
+    """
+
+    def __init__(
+        self,
+        purpose: str,
+        connect: Callable[[], Client] = Client.connect,
+        clock: Callable[[], float] | None = None,
+        wait_s: float = WAIT_S_MAX,
+    ) -> None:
+        """Create a handle on the lock without acquiring it.
+
+        `purpose`, such as "the join of n3", is shown to users who wait for the lock.
+        """
+        self._purpose, self._connect, self._clock = purpose, connect, clock or time.monotonic
+        self._name = PREFIX + os.urandom(6).hex()
+        self._deadline = self._clock() + wait_s
+        self._first_seen: dict[tuple[str, str], float] = {}
+        self._is_claimed = False
+        self._released = threading.Event()
+        self._renewer = threading.Thread(target=self._keep_renewing, daemon=True)
+
+    def try_acquire(self) -> str:
+        """Try to take the lock. Return an empty string on success, or else the `holder`."""
+        if holder := self.holder():
+            return holder
+        self._is_claimed = True
+        self._write(f"0 {self._purpose}")
+        if competitor := self._other_claim():
+            self._write(None)
+            return competitor
+        self._reject_recorded_holder()
+        self._renewer.start()
+        return ""
+
+    def holder(self) -> str:
+        """Describe the other command that holds the lock, or return "". Raises ClientError after too long a wait."""
+        holder = self._other_claim()
+        if holder and self._clock() > self._deadline:
+            raise ClientError(exit_codes.TRY_AGAIN, f"{holder} is still in progress: try again when it has finished")
+        return holder
+
+    def _reject_recorded_holder(self) -> None:
+        """Raise ClientError during a drill or a rolling restart, which may take too long to wait for.
+
+        Repairs must remain possible. A record therefore does not count if its run has stopped, or if the cluster has no
+        quorum, without which the run can neither continue nor be aborted.
+        """
+        with self._connect() as client:
+            if not client.state().quorate:
+                return
+            document = Document.from_bytes(client.query(), "the CIB")
+        if text := _recorded_holder(document, with_stopped=False):
+            raise ClientError(exit_codes.EXISTS, text)
+
+    def renew(self) -> None:
+        """Change the claim, so that other processes do not treat it as abandoned.
+
+        Raise ClientError if this process no longer holds the lock.
+        """
+        self.verify()
+        self._write(f"{self._clock():.0f} {self._purpose}")
+
+    def verify(self) -> None:
+        """Raise ClientError if this process no longer holds the lock.
+
+        Another process may break the lock when this process or its node appears to be dead.
+        """
+        with self._connect() as client:
+            is_missing = not client.attributes_in_memory(name=self._name).values
+            # A controller that is older than its tools, as during an upgrade, may report no private attributes at all.
+            if is_missing and PRIVATE_ATTRIBUTES in client.state().all_know:
+                text = f"{self._purpose} was interrupted, and the cluster may have changed since: try again"
+                raise ClientError(exit_codes.TRY_AGAIN, text)
+
+    def release(self) -> None:
+        """Release the lock. Errors are ignored, because a lock that is not released expires."""
+        self._released.set()
+        if self._renewer.is_alive():
+            self._renewer.join()
+        if self._is_claimed:
+            with suppress(ClientError):
+                self._write(None)
+
+    def _keep_renewing(self) -> None:
+        while not self._released.wait(RENEW_S):
+            with suppress(ClientError):
+                self.renew()
+
+    def _write(self, value: str | None) -> None:
+        with self._connect() as client:
+            client.update_attribute(self._name, value, lifetime="reboot", private=True)
+
+    def _other_claim(self) -> str:
+        """Return what another process is doing, such as "the join of n3", if it holds or is acquiring the lock.
+
+        Return "" if there is no such process. Abandoned lock entries are removed along the way.
+        """
+        holder, now = "", self._clock()
+        with self._connect() as client:
+            for node, name, value in client.attributes_in_memory().values:
+                if not name.startswith(PREFIX) or name == self._name:
+                    continue
+                if now - self._first_seen.setdefault((name, value), now) < STALE_S:
+                    holder = f"{value.partition(' ')[2]} (started on {node})"
+                else:
+                    client.update_attribute(name, None, node=node, lifetime="reboot", private=True)
+        return holder
