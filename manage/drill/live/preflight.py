@@ -17,11 +17,9 @@ from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import DRILLS
 from crmd.recorded.fencer_adapter import devices_of
 from crmd.running_drill_record import DrillMark, Kind
-from ipc import exit_codes
-from manage.actions import rolling_restart_record
+from manage.actions.cluster_lock import reject_unfinished
 from manage.actions.fence_device_checks import FencingTest
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.drill import remediation_advice
 from manage.drill.failover_forecast import Forecaster, Loss, abbreviated_list, promotion_risk
@@ -63,17 +61,6 @@ def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices:
     return all(asked.get(member, set()).issuperset(devices) for member in members)
 
 
-def reject_concurrent_drill(document: Document) -> None:
-    """Raise Failure if a drill is in progress or a rolling restart is unfinished."""
-    if (rolling := rolling_restart_record.read(document)) is not None:
-        raise Failure(exit_codes.EXISTS, rolling.remedy.after(f"{rolling.text}, and must finish or be aborted first"))
-    if (other := running_drill_record.read(document)) is not None:
-        raise Failure(
-            exit_codes.EXISTS,
-            f"{other.text} is in progress, started from {other.origin}. Only one drill can run at a time",
-        )
-
-
 def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
     """Return why this kind of drill cannot be run on the node at all, or an empty string if the drill is supported."""
     if node in bundle_nodes(document):
@@ -92,7 +79,7 @@ def readiness(
 
     `test` is the result of a fence device test from the last hour, or None if there are no fence devices.
     """
-    reject_concurrent_drill(document)
+    reject_unfinished(document)
     ready = node_readiness(document, evidence, test, mark)
     return replace(ready, objections=(*_cluster_objections(state), *ready.objections))
 

@@ -24,6 +24,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.version import NAME, VERSION
+from manage.actions import cluster_lock
 from manage.actions.fence_device_checks import FencingTest, check_all_devices
 from manage.cib_backend import Backend, LiveBackend
 from manage.common.atomic_files import write_atomically
@@ -31,7 +32,7 @@ from manage.common.tool_error import Failure
 from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live import node_control
 from manage.drill.live.client_probes import ProbeRunner, plan_probes, verify_probes
-from manage.drill.live.preflight import is_recent, readiness, reject_concurrent_drill, unsupported
+from manage.drill.live.preflight import is_recent, readiness, unsupported
 from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.report import Plan, Report, lines, report
 from manage.drill.live.state_machine import Act, DrillStateMachine, Observation
@@ -64,7 +65,8 @@ def prepare(
     """
     try:
         client = backend.client()
-        reject_concurrent_drill(backend.parsed())
+        cluster_lock.reject_unfinished(backend.parsed())
+        cluster_lock.wait_until_free(tell)
         if reason := unsupported(backend.parsed(), kind, node, client.state().node):
             raise Failure(exit_codes.ERROR, "cannot start the drill:", (f"  {reason}",))
         evidence = gather(backend, replication=False)
@@ -137,7 +139,8 @@ class Drill:
 
     def run(self) -> Report:
         """Run the drill and return its report. Raises Failure only if nothing has been changed."""
-        self._backend.apply(running_drill_record.write(self._backend.parsed(), self._mark))
+        record = running_drill_record.write(self._backend.parsed(), self._mark)
+        cluster_lock.hand_over(self._backend, self._mark.text, record)
         began = self._now()
         course = DrillStateMachine(self._mark, self._predicted_ms, began)
         course.steps.append(Step(began, "saved the rollback information in the CIB"))

@@ -189,7 +189,7 @@ def test_failed_start_or_interrupt_causes_rollback(make_cluster: ClusterMaker) -
     crm(cluster, "-w node online node1")
     before = configuration(cluster)
     drill = half_way(cluster, "move", "node1")
-    assert "Only one drill can run at a time" in crm(cluster, "cluster drill -y --move node2", code=1)
+    assert "Try again when the drill has finished" in crm(cluster, "cluster drill -y --move node2", code=1)
     send(cluster, signal.SIGHUP)
     send(cluster, signal.SIGINT)
     assert "cancelled by the user" in drill.communicate()[0]
