@@ -90,6 +90,10 @@ class Backend(ABC):
     def client(self) -> Client:
         """Return the connection to the cluster. Raises BackendError if there is none, as for a file."""
 
+    def disconnect(self) -> None:
+        """Forget the connection and the cached CIB. Call this after a restart of the local node."""
+        self._known = None
+
 
 class FileBackend(Backend):
     """A CIB in a file, accessed with the ACLs of `user`.
@@ -201,6 +205,13 @@ class LiveBackend(Backend):
             except ClientError as error:
                 raise BackendError(error.rc, error.text, error.details) from error
         return self._client
+
+    def disconnect(self) -> None:
+        """Close the connection to the controller. The next request opens a new one."""
+        super().disconnect()
+        if self._client is not None:
+            self._client.close()
+            self._client = None
 
     def read(self) -> bytes:
         """Return the CIB from this node's replica. Raises BackendError."""

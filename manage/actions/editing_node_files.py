@@ -7,24 +7,23 @@ from collections.abc import Callable, Sequence
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
 
 _TIMEOUT_S = 60.0
-_READ = 'stat -c %a "$1" && cat "$1"'
 
 
 def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -> dict[str, str]:
     """Apply `change` to the file's content on each node. Return the error messages by node."""
     problems = {}
-    for ran in run_on(nodes, ["sh", "-c", _READ, "sh", path], _TIMEOUT_S):
+    for ran in run_on(nodes, ["cat", path], _TIMEOUT_S):
         if ran.code:
             problems[ran.node] = command_error_text(ran)
             continue
-        mode, _, text = ran.out.partition("\n")
+        text = ran.out
         changed = change(text)
         if changed == text:
             continue
         if "\ufffd" in text:
             problems[ran.node] = f"{path} is not valid UTF-8"
             continue
-        written = put_file([ran.node], path, changed.encode(), int(mode, 8), _TIMEOUT_S)[0]
+        written = put_file([ran.node], path, changed.encode())[0]
         if written.code:
             problems[ran.node] = command_error_text(written)
     return problems

@@ -6,6 +6,7 @@ Only root can use the cluster connections, and only if ha.cf allows commands. ss
 from __future__ import annotations
 
 import io
+import os
 import shlex
 import subprocess
 from collections.abc import Iterable, Sequence
@@ -28,12 +29,35 @@ from manage.common.ssh_policy import ssh_refusal
 from manage.common.tool_error import Failure
 
 CONNECT_S_MAX = 10
+STEP_S = 120.0
+"""The default timeout for one command of a procedure."""
 _REFUSED = 255
 """The exit status of ssh when it could not run the command."""
 PARALLEL_NODES_MAX = 16
 STDIN_BYTES_MAX = 4 << 20
 """Larger input is sent over ssh, because it would delay the cluster's own messages."""
 _NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
+# The script reaches the new file by its descriptor, and checks who owns a link, because the directory may belong to
+# a service's user. That user must not be able to redirect a write by root.
+_WRITE = """\
+fail() { echo "$1" >&2; exit 1; }
+file=$(readlink -m -- "$1"); link=$1; new=${file%/*}/.pacekeeper-$5
+[ -f "$file" ] || { [ ! -e "$file" ] && [ ! -L "$file" ]; } || fail "$1 is not a regular file"
+while [ -L "$link" ]; do
+  case $(stat -c %u -- "$link") in 0 | "$(id -u)" | "$(stat -c %u "$file" 2>&1)") ;;
+    *) fail "the symbolic link $link was not followed, because its owner does not own $file" ;; esac
+  cd -P -- "$(dirname -- "$link")"; link=$(readlink -- "${link##*/}")
+done
+umask 022; mkdir -p "${file%/*}/"; umask 077
+set -C; exec 3>"$new"; trap 'rm -f "$new"' EXIT; open=/proc/self/fd/3
+[ -f $open ]
+[ ! -e "$file" ] || cp --attributes-only --preserve=all "$file" $open
+[ -z "$3" ] || [ "$(id -u)" != 0 ] || chown -- "$3" $open
+[ -z "$2" ] || chmod "$2" $open
+cat >&3; touch $open
+[ "$(stat -Lc %s $open)" = "$4" ] || fail "the transfer of $1 was interrupted"
+sync $open; mv -fT "$new" "$file"; sync "${file%/*}/"
+"""
 
 
 class ClusterTransportUnavailable(Exception):
@@ -58,10 +82,10 @@ def command_error_text(ran: NodeResult) -> str:
     return " ".join(ran.err.split()) or f"exit code {ran.code}"
 
 
-def require_success(text: str, results: Iterable[NodeResult]) -> None:
-    """Raise Failure with `text` and each node's error if a command failed on any node."""
+def require_success(text: str, results: Iterable[NodeResult], advice: str = "") -> None:
+    """Raise Failure with `text`, each node's error and `advice` if a command failed on any node."""
     if failed := tuple(f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code):
-        raise Failure(exit_codes.ERROR, text, failed)
+        raise Failure(exit_codes.ERROR, text, (*failed, f"  {advice}") if advice else failed)
 
 
 def is_local_node(node: str) -> bool:
@@ -111,6 +135,34 @@ def run_on(
         return list(pool.map(lambda node: _run_with_fallback(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
 
 
+def run_everywhere(
+    nodes: Sequence[str],
+    command: Sequence[str],
+    failure: str,
+    timeout_s: float = STEP_S,
+    *,
+    given: bytes = b"",
+    advice: str = "",
+) -> dict[str, str]:
+    """Run a command and return its output by node. Raise Failure with the text `failure` if it fails on any node."""
+    results = run_on(nodes, command, timeout_s, given)
+    require_success(failure, results, advice)
+    return {ran.node: ran.out for ran in results}
+
+
+def systemctl(nodes: Sequence[str], *words: str, check: bool = True, timeout_s: float = STEP_S) -> list[NodeResult]:
+    """Run systemctl on nodes. With `check`, raise Failure if it fails on any node."""
+    results = run_on(nodes, ["systemctl", *words], timeout_s)
+    if check:
+        require_success(f"'systemctl {' '.join(words)}' failed", results)
+    return results
+
+
+def script(name: str, text: str, *arguments: str) -> list[str]:
+    """Return the command that runs a shell script until its first error. The shell's errors begin with `name`."""
+    return ["sh", "-ec", text, name, *arguments]
+
+
 def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> NodeResult:
     """Run a command on a member over the cluster connections, writing its output to `out`. Raises
     `ClusterTransportUnavailable`.
@@ -151,11 +203,22 @@ def _run_with_fallback(
     return replace(ran, out=out.getvalue().decode(errors="replace"))
 
 
-def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout_s: float) -> list[NodeResult]:
-    """Write a file on several nodes, creating its directory if necessary."""
-    # Write a temporary file and rename it, so that readers never see partial content.
-    script = 'umask 022 && mkdir -p "${1%/*}" && umask 077 && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
-    return run_on(nodes, ["sh", "-c", script, "sh", path, f"{mode:o}"], timeout_s, content)
+def put_file(
+    nodes: Sequence[str],
+    path: str,
+    content: bytes,
+    mode: int | None = None,
+    timeout_s: float = STEP_S,
+    *,
+    owner: str = "",
+) -> list[NodeResult]:
+    """Replace a file on nodes atomically and durably, following symbolic links and creating missing directories.
+
+    The file keeps its owner, mode and extended attributes, unless `mode` or `owner` (USER:GROUP) is given. A new file
+    is private by default.
+    """
+    arguments = (path, "" if mode is None else f"{mode:o}", owner, str(len(content)), os.urandom(6).hex())
+    return run_on(nodes, script("write-file", _WRITE, *arguments), timeout_s, content)
 
 
 def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> NodeResult:
