@@ -304,6 +304,16 @@ class ShellSession(Struct, eq=False):
             # The user may have typed the next command ahead. Treating it as "no" could discard changes.
             self.err_stream.write("Please answer y or n; Enter alone means no.\n")
 
+    def enable_prompts(self) -> None:
+        """Switch a session that runs a single command on a terminal to interactive mode."""
+        if self.ask is None and sys.stdin.isatty() and sys.stdout.isatty() and not self.line_number:
+            self.ask, self.interactive = input, True
+
+    def approves(self, question: str) -> bool:
+        """Ask a procedure's yes/no question. Unlike `confirm`, this also prompts for a single command on a terminal."""
+        self.enable_prompts()
+        return self.confirm(question)
+
     # --- the CIB
 
     @property

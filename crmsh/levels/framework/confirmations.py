@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from functools import wraps
 
 from crmsh.levels.framework.command_framework import YES, CommandError, Run, ShellSession
@@ -15,8 +14,7 @@ def can_prompt(session: ShellSession) -> bool:
 
     A session that runs a single command on a terminal is switched to interactive mode for this purpose.
     """
-    if session.ask is None and sys.stdin.isatty() and sys.stdout.isatty() and not session.line_number:
-        session.ask, session.interactive = input, True
+    session.enable_prompts()
     return session.ask is not None
 
 
