@@ -443,7 +443,7 @@ LEVEL = Level(
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",
                 arguments=("node",), repeat=True, example="disable n2"),
         Command("remove", _with_sbd_timing(_serialized("remove", node_removal.remove)),
-                "remove [-F] [-y] {[--if-needed] NODE…|--qdevice}",
+                "remove [-F] [-y] {[--if-needed] [--powered-off] NODE…|--qdevice}",
                 "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3"),
         Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",

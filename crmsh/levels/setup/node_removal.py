@@ -37,7 +37,7 @@ from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
-from manage.actions.cleanup_targets import confirm_forced_removal
+from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
 from manage.actions.nodes import delete_node_status, node_element, remove_node
@@ -52,6 +52,7 @@ FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
 """crmsh's option for naming the node, accepted for compatibility."""
 _DEVICE = "--qdevice"
+_POWERED_OFF = "--powered-off"
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = (
     f'set -e; rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
@@ -78,21 +79,25 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
 def _remove_named(session: ShellSession, arguments: list[str]) -> None:
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
-        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE, IF_NEEDED):
-            raise CommandError(f"remove: unknown option '{option}': expected -F, -y, --if-needed or --qdevice")
+        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE, IF_NEEDED, _POWERED_OFF):
+            expected = "-F, -y, --if-needed, --powered-off or --qdevice"
+            raise CommandError(f"remove: unknown option '{option}': expected {expected}")
+    is_off = _POWERED_OFF in options
     force = session.force or any(option in FORCE for option in options)
     names = list(dict.fromkeys(word for word in arguments if word not in options))
     if _DEVICE in options:
         if names:
             raise CommandError(f"remove: {_DEVICE} takes no node")
-        if IF_NEEDED in options:
-            raise CommandError(f"remove: {IF_NEEDED} applies only to nodes")
+        if IF_NEEDED in options or is_off:
+            raise CommandError(f"remove: {_POWERED_OFF if is_off else IF_NEEDED} applies only to nodes")
         cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
         session.report(SetupResult("changed"))
         return
     if not names or not all(map(str.strip, names)):
         raise CommandError("remove: no node was given; usage: remove [-F] [-y] NODE…")
     names = _as_configured(session, names)
+    if is_off:
+        _check_powered_off(session, names)
     if force and names == [local_node_name()] and IF_NEEDED not in options:
         _remove_local(session, names[0])
         session.report(SetupResult("changed"))
@@ -105,7 +110,7 @@ def _remove_named(session: ShellSession, arguments: list[str]) -> None:
             return
     remotes = [name for name in names if name in remote_names(session.backend.parsed())]
     members = [name for name in names if name not in (*remotes, *unfinished)]
-    _check(session, members, force)
+    _check(session, members, force, is_off=is_off)
     question = f"Stop {', '.join(names)} and remove {'it' if len(names) == 1 else 'them'} from the cluster permanently?"
     can_prompt(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
@@ -119,9 +124,11 @@ def _remove_named(session: ShellSession, arguments: list[str]) -> None:
         _evacuate_remote(session, name, force)
         cluster_remote_nodes.remove_remote_node(session, name, force)
     for name in members:
-        if not force:  # The prompt or an earlier removal may have taken a long time.
+        if is_off:
+            _check_powered_off(session, [name])
+        elif not force:  # The prompt or an earlier removal may have taken a long time.
             _check_evacuation(session, [name])
-        _remove(session, name, force)
+        _remove(session, name, force, is_off=is_off)
     session.report(SetupResult("changed"))
 
 
@@ -202,7 +209,22 @@ def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
         raise CommandError(f"resources are running on {name}: use --force to remove it anyway")
 
 
-def _check(session: ShellSession, names: list[str], force: bool) -> None:
+def _is_running(session: ShellSession, name: str) -> bool:
+    if session.backend.live:
+        return name in session.backend.client().state().members
+    return node_is_online(session.read_cib(), name)
+
+
+def _check_powered_off(session: ShellSession, names: list[str]) -> None:
+    """Reject the confirmation that nodes are powered off if one is a member or a remote node."""
+    for name in names:
+        if name in remote_names(session.backend.parsed()):
+            raise CommandError(f"remove: {_POWERED_OFF} applies only to cluster nodes, but {name} is a remote node")
+        if _is_running(session, name):
+            raise CommandError(f"{name} is declared powered off, but it is a member of the cluster: it was not removed")
+
+
+def _check(session: ShellSession, names: list[str], force: bool, *, is_off: bool) -> None:
     """Check that nodes can be removed, before changing anything.
 
     Reject unknown nodes, the local node, the last node and nodes whose resources cannot move.
@@ -220,6 +242,11 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
     if force:
         return
     refuse_loss_of_fencing(session.backend.parsed(), names)
+    if is_off:
+        return
+    for name in names:
+        if not _is_running(session, name):
+            check_node_is_down(session.backend, name)
     _check_evacuation(session, names)
 
 
@@ -246,7 +273,7 @@ def _check_evacuation(session: ShellSession, names: list[str]) -> None:
     raise CommandError(f"{text}, or use {option} to stop them there and remove the node anyway", details)
 
 
-def _remove(session: ShellSession, name: str, force: bool) -> None:
+def _remove(session: ShellSession, name: str, force: bool, *, is_off: bool) -> None:
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
     on_corosync = session.backend.live and local_corosync.is_engine()
     if on_corosync:
@@ -256,7 +283,7 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
         _dismiss(session, name, force)
     else:
         if not session.dry_run:
-            _stop(session, name, ha_cf, force)
+            _stop(session, name, ha_cf, force or is_off)
         elif session.backend.live and not is_member:
             session.warning(
                 f"without --dry-run, this command first stops {name} over ssh. The dry run has not checked "
@@ -406,7 +433,7 @@ def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, fo
     if node_is_online(session.read_cib(), name):
         raise CommandError(f"{text} and is still a member: run 'heartbeat stop' on it, then remove it")
     if not force:
-        ways = "if the node is running, run 'crm cluster leave' on it; if it no longer exists, use --force"
+        ways = "if the node is running, run 'crm cluster leave' on it; if it is powered off, use --powered-off"
         raise CommandError(f"{text}; it was not removed: {ways}")
     session.warning(
         f"{text}. Make sure that it is powered off, because the cluster may start its resources "

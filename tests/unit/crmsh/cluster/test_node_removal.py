@@ -68,6 +68,14 @@ def test_forced_removal_of_an_unreachable_node_prints_instructions(cib: Path, mo
     assert (root / "alpha/ha.d/ha.cf").read_text() == "node alpha gamma\nbcast eth0\n"
 
 
+def test_powered_off_removes_an_unreachable_node_but_no_member(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    other_machines(cib.parent, cib.parent / "ha.d", monkeypatch, refusing="beta", programs={"heartbeat": HEARTBEAT})
+    ran = run(cib, "cluster remove -y --powered-off beta alpha")
+    assert "alpha is declared powered off, but it is a member" in ran.err
+    assert 'uname="beta"' in ran.cib
+    assert 'uname="beta"' not in run(cib, "cluster remove -y --powered-off beta").cib
+
+
 def test_member_that_cannot_be_stopped_is_not_removed_even_with_force(
     cib: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
