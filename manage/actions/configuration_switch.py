@@ -21,6 +21,7 @@ from manage.actions.edit_configuration import ActionError
 from manage.actions.resource_parameters import set_meta_of
 from manage.cib_backend import Backend, BackendError, read_cib
 from manage.configuration.commit import Conflict, commit, rebased
+from manage.configuration.fencing_check import is_without_target
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
@@ -37,7 +38,7 @@ class Removals(Struct, frozen=True):
     unmanaged: list[str] = []
     """The resources that the cluster cannot stop, or whose state it does not know."""
     fence_devices: list[str] = []
-    """The running fence devices. They need no stop, so fencing remains available until the change."""
+    """The running fence devices that have a target. They need no stop, so fencing works until the change."""
 
 
 def removals_of(change: WorkingCopy) -> Removals:
@@ -62,7 +63,8 @@ def removals_of(change: WorkingCopy) -> Removals:
             if name not in gone or not (is_active or top.id in unknown):
                 continue
             if view.agent.startswith("stonith:"):
-                found.fence_devices.append(name)
+                if not is_without_target(Document(change.base), name):
+                    found.fence_devices.append(name)
             elif top.id in unknown or not all(each.managed for each in parts):
                 found.unmanaged.append(name)
             else:

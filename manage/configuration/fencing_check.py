@@ -72,6 +72,12 @@ def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
     return [device for device in fencing.devices if may_fence(device, name)]
 
 
+def is_without_target(document: Document, device_id: str) -> bool:
+    """Return whether an enabled fence device lists only nodes that the cluster does not have."""
+    devices = (each for each in devices_of(document, concurrent=True).devices if each.id == device_id)
+    return any(not any(may_fence(each, name) for name in fenceable_nodes(document)) for each in devices)
+
+
 def fencing_device_sets(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
     """Return the combinations of fence devices that the fencer would try in order to fence a node.
 

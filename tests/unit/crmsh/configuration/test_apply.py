@@ -217,6 +217,14 @@ def test_apply_does_not_restore_a_drbd_fence_after_the_resynchronisation(site: S
     site.matches(DRBD + DRBD_FENCE.format("n1"))
 
 
+def test_only_the_fence_device_of_a_removed_node_needs_no_stop(site: Site) -> None:
+    needed, obsolete = (f"primitive fence-{name} stonith:fence_none pcmk_host_list={name}\n" for name in ("n2", "n3"))
+    site.apply(SITE + needed + obsolete, force=True)
+    site.start()
+    assert "fence-n2 is running" in site.rejects(SITE + obsolete)
+    site.changes(SITE + needed)
+
+
 def test_renaming_a_clone_keeps_its_drbd_fence(site: Site) -> None:
     site.changes(DRBD)
     site.crm(f"configure {DRBD_FENCE.format('n1')}")
