@@ -1,0 +1,105 @@
+"""Removing nodes and leaving a cluster, on fake nodes."""
+
+import pytest
+
+from cib.configuration import voters
+from heartbeat.file_changes import ReloadResult, RemoveNode
+from manage.actions import rolling_restart_record as record
+from manage.cib_backend import LiveBackend
+from manage.status.service_status import read_status_with_services
+from tests.unit.fake_nodes import FakeNodes
+
+ALL = ("n1", "n2", "n3")
+
+
+@pytest.fixture
+def nodes(monkeypatch, tmp_path):
+    """Three nodes, with a service on n1 and on n3. A node stops when it receives its own removal."""
+    lines = [f"primitive on-{name} ocf:heartbeat:Dummy op monitor interval=60s" for name in ("n1", "n3")]
+    lines += [f"location home-{name} on-{name} 100: {name}" for name in ("n1", "n3")]
+    nodes = FakeNodes(monkeypatch, tmp_path, *lines, names=ALL)
+    (nodes.directories.config / "ha.cf").write_text("node n1 n2 n3\nbcast eth0\n")
+    nodes.at_stop = []
+
+    def note_stop(name):
+        document = nodes.cluster.controller("n1").document
+        nodes.at_stop.append((name, name in voters(document), list(nodes.cluster.machines[name].resources.active)))
+
+    def take_files(name, request):
+        if request.change == RemoveNode(name, ends=True) and not request.trial:
+            note_stop(name)
+            nodes.cluster.at(100, lambda: nodes.cluster.stop_node(name))
+        return ReloadResult(request.number, ok=True)
+
+    nodes.cluster.take_files = take_files
+    monkeypatch.setattr("socket.getaddrinfo", lambda *_, **__: [])
+    monkeypatch.setattr("host.joining.node_service_control.stop", lambda: note_stop("n1"))
+    monkeypatch.setattr("host.joining.node_removal.deconfigure", lambda _: None)
+    return nodes
+
+
+def in_service():
+    return tuple(each.name for each in read_status_with_services(LiveBackend().parsed()).nodes if not each.standby)
+
+
+@pytest.mark.parametrize(("line", "name"), [("remove -y n3", "n3"), ("leave -y", "n1"), ("remove -F n1", "n1")])
+def test_a_node_is_empty_and_has_no_vote_when_it_stops(nodes, line, name):
+    result = nodes.crm(f"cluster {line}")
+    assert not result.failed, result.err
+    assert nodes.at_stop == [(name, False, [])]
+    assert len(nodes.cluster.where(f"on-{name}")) == 1
+
+
+@pytest.mark.parametrize(("line", "name"), [("remove -y n3", "n3"), ("remove -F n1", "n1")])
+def test_a_service_that_cannot_move_prevents_the_removal(nodes, line, name):
+    nodes.crm(f"configure location only on-{name} rule -inf: #uname ne {name}")
+    assert "cannot move safely" in nodes.crm(f"cluster {line}").err
+    assert (nodes.cluster.where(f"on-{name}"), in_service()) == ([name], ALL)
+
+
+@pytest.mark.parametrize(("line", "name"), [("remove -y n3", "n3"), ("remove -F n1", "n1")])
+def test_a_failed_stop_ends_the_standby_and_keeps_the_node(nodes, line, name):
+    nodes.cluster.results[name, f"on-{name}", "stop"] = (1, 10)
+    assert f"cannot move on-{name}" in nodes.crm(f"cluster {line}").err
+    assert (nodes.at_stop, in_service()) == ([], ALL)
+
+
+@pytest.mark.parametrize("line", ["remove n3", "remove n3 --dry-run", "leave"])
+def test_nothing_changes_without_approval(nodes, line):
+    nodes.crm(f"cluster {line}")
+    assert (nodes.at_stop, in_service()) == ([], ALL)
+
+
+def test_an_interrupted_removal_can_be_finished(nodes):
+    nodes.crm("node standby n3", "node delete --force n3", wait=True)
+    assert "only partly removed" in nodes.crm("cluster remove -y --if-needed n3").err
+    assert nodes.at_stop == [("n3", False, [])]
+
+
+def test_a_node_is_not_removed_during_a_rolling_restart(nodes):
+    backend = LiveBackend()
+    backend.apply([record.create(backend.parsed(), record.RollingRecord("k", "n1", "n2", "update", False))])
+    assert "a rolling restart is in progress at n2" in nodes.crm("cluster remove -F n3").err
+    assert in_service() == ALL
+
+
+def test_node_commands_refuse_changes_that_endanger_quorum(nodes):
+    assert "not in the cluster yet" in nodes.crm("node add n4").err
+    assert "is online" in nodes.crm("node delete n3").err
+    assert in_service() == ALL
+
+
+def test_an_unfenced_node_is_removed_only_if_it_is_declared_powered_off(nodes):
+    nodes.crm(
+        "configure primitive fence stonith:fence_sim params outlet=fence",
+        "configure property stonith-enabled=true",
+        force=True,
+    )
+    nodes.cluster.fence_ok = False
+    nodes.cluster.crash_and_view("n2")
+    nodes.cluster.run(3000)
+    nodes.unreachable.add("n2")
+    assert "fenced" in nodes.crm("cluster remove -y n2").err
+    assert in_service() == ALL
+    assert not nodes.crm("cluster remove -y --powered-off n2").failed
+    assert in_service() == ("n1", "n3")
