@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from crmsh.shell import value_completion
     from host.corosync import local_corosync as corosync_here
     from host.corosync import service_control as corosync_processes
+    from host.joining import machine_setup
     from manage.actions import copy_to_nodes
 else:
     cluster_adopt = on_demand("crmsh.levels.stack.cluster_adopt")
@@ -79,6 +80,7 @@ else:
     corosync_processes = on_demand("host.corosync.service_control")
     fencing_wizard = on_demand("crmsh.levels.fencing.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.stack.key_rotation")
+    machine_setup = on_demand("host.joining.machine_setup")
     node_removal = on_demand("crmsh.levels.setup.node_removal")
     sbd_timing = on_demand("crmsh.levels.fencing.sbd_timing")
     value_completion = on_demand("crmsh.shell.value_completion")
@@ -148,7 +150,7 @@ def _service(action: str) -> Run:
             _with_corosync(session, action, nodes)
         elif arguments:
             _run_by_node_type(session, nodes, ["heartbeat", action], action, by_ssh=True)
-        elif cluster_remote_nodes.runs_on_remote_node():
+        elif machine_setup.runs_on_remote_node():
             cluster_remote_nodes.control_service(session, action)
         else:
             _heartbeat(session, action)
@@ -178,7 +180,7 @@ def _require_ssh_to_members(session: ShellSession, nodes: list[str]) -> None:
 @with_confirmation_flags
 def restart(session: ShellSession, arguments: list[str]) -> None:
     """Restart the cluster services on nodes, unless a check finds that membership, quorum or fencing would be lost."""
-    nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.runs_on_remote_node()
+    nodes, is_remote = _nodes(session, arguments), machine_setup.runs_on_remote_node()
     if is_remote and not nodes:
         cluster_remote_nodes.control_service(session, "restart")
         return
@@ -205,7 +207,7 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
     """
     if action != "start" and not session.force:
         cluster_restart.check_corosync_stop(nodes)
-    remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes) if nodes else []
+    remotes = machine_setup.filter_remote_nodes(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:
         _run_on_nodes(session, remotes, ["crm", "cluster", action], by_ssh=True)
@@ -248,7 +250,7 @@ def _boot(action: str) -> Run:
     """Return a command that enables or disables starting the cluster at boot."""
 
     def run(session: ShellSession, arguments: list[str]) -> None:
-        if not arguments and cluster_remote_nodes.runs_on_remote_node():
+        if not arguments and machine_setup.runs_on_remote_node():
             cluster_remote_nodes.control_service(session, action)
         else:
             nodes = _nodes(session, arguments or [local_node_name()])
@@ -261,7 +263,7 @@ def _run_by_node_type(
     session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False
 ) -> None:
     """Run `command` on the cluster nodes in `nodes`, and `crm cluster ACTION` on the remote nodes."""
-    remotes = cluster_remote_nodes.filter_remote_nodes(session, nodes)
+    remotes = machine_setup.filter_remote_nodes(session, nodes)
     if remotes:
         _run_on_nodes(session, remotes, ["crm", "cluster", action], by_ssh=True)
     if members := [node for node in nodes if node not in remotes]:
@@ -279,7 +281,7 @@ def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
         return known_nodes(session.backend)
     except BackendError:
         # A stopped node may have no CIB yet.
-        if session.backend.live and cluster_join.has_cluster() and (nodes := node_removal.nodes_of_stack()):
+        if session.backend.live and machine_setup.has_cluster() and (nodes := machine_setup.nodes_of_stack()):
             return nodes
         raise
 

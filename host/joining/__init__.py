@@ -10,6 +10,7 @@
 - `interface_matching`, `corosync_join`: the new node's links, for each cluster stack
 - `host_facts`, `config_file_transfer`, `node_service_control`, `node_removal`: the local machine's properties, files
   and daemons
+- `machine_setup`, `setup_steps`: the checks and steps that the procedures in `host.setup` share with others
 - `firewalld`: opening and closing the cluster's ports
 - `remote_node_session`, `remote_node_admission`, `remote_node_client`, `remoted_control`: the join of a remote node
 - `ca_distribution`, `ca_rotation`: the certificate authority for remote nodes

@@ -13,15 +13,6 @@ from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, CommandErr
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework.json_documents import Files
 from crmsh.levels.setup import console_service
-from crmsh.levels.setup.cluster_join import (
-    clean_exit_on_signal,
-    finish,
-    has_cluster,
-    refuse_findings,
-    refuse_running,
-    roll_back_interrupted_join,
-)
-from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.setup.setup_options import NODE_NAME, converted
 from heartbeat.config.ha_cf_values import node_name
 from host.backups import creation, restoring, running_node_detection
@@ -31,10 +22,13 @@ from host.joining import corosync_join
 from host.joining.bootstrap import RUNS_S_MAX
 from host.joining.config_file_transfer import JoinFiles
 from host.joining.host_facts import other_software, this_machine
+from host.joining.machine_setup import has_cluster, reject_on_remote_node
 from host.joining.messages import Finding
+from host.joining.setup_steps import finish, refuse_findings, refuse_running, roll_back_interrupted_join
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name, local_node_name
+from manage.actions.procedure import clean_exit_on_signal
 from manage.cib_backend import BackendError
 from manage.common.tool_error import Failure
 

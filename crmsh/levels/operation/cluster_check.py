@@ -13,7 +13,6 @@ from cib.document import Document
 from crmd.client import ClientError
 from crmd.remote_access.certificate_fetch import is_in_use
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node
 from heartbeat.file_changes import NodeSnapshot
 from heartbeat.ip_addresses import is_link_local, on_device
 from host.health.node_consistency import Aspect, compare, refused_nodes
@@ -21,6 +20,7 @@ from host.health.node_inspection import addresses_by_node
 from host.joining import ca_distribution
 from host.joining.host_facts import addresses_of, interfaces, other_software
 from host.joining.join_checks import about_resolving
+from host.joining.machine_setup import reject_on_remote_node
 from host.joining.messages import Finding
 from host.joining.mtu_check import AddressPair, about_packets
 from ipc.files.node_directories import NodeDirectories

@@ -11,7 +11,7 @@ from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.operation.cluster_drill_live import is_root_on_node
-from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node
+from host.joining.machine_setup import reject_on_remote_node
 from host.rolling_restart import control
 from host.rolling_restart.control import NodePlan, Progress
 from host.rolling_restart.run_state import Event, Run

@@ -7,7 +7,6 @@ from cib.values.attribute_names import base_name
 from crmsh.invocation.cib_selection import live_backend
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import wait_until_idle
-from crmsh.levels.setup.cluster_join import clean_exit_on_signal
 from heartbeat.config.corosync_conf import parse
 from host.corosync import local_corosync, service_control
 from host.corosync.config_change_risks import file_risks
@@ -16,6 +15,7 @@ from host.joining import node_service_control
 from host.joining.bootstrap import wait_until_it_runs
 from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import set_property
+from manage.actions.procedure import clean_exit_on_signal
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from manage.status.queries import running_on
 

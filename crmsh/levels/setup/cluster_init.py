@@ -13,17 +13,7 @@ from crmsh.levels.framework.confirmations import can_prompt, require_live_cib
 from crmsh.levels.operation.cluster_info import MachineSetup, machine_setup
 from crmsh.levels.setup import cluster_firewalld, cluster_init_nodes
 from crmsh.levels.setup.cluster_init_options import STAGES, InitOptions, Stage, for_new_cluster, parse_arguments
-from crmsh.levels.setup.cluster_join import (
-    clean_exit_on_signal,
-    confirm_corosync_files,
-    corosync_conflicts,
-    finish,
-    has_cluster,
-    print_invitation,
-    refuse_findings,
-    refuse_running,
-    roll_back_interrupted_join,
-)
+from crmsh.levels.setup.cluster_join import print_invitation
 from crmsh.levels.setup.cluster_lock import locked
 from crmsh.levels.setup.setup_options import applied, name_for_setup
 from crmsh.levels.setup.unattended_setup import IF_NEEDED, SetupResult, read_secret_line, report_unchanged
@@ -48,12 +38,22 @@ from host.joining.host_facts import interfaces, other_software
 from host.joining.interface_matching import find_interface, networks
 from host.joining.invitation_control import VALID_MIN
 from host.joining.join_checks import about_name
+from host.joining.machine_setup import has_cluster
 from host.joining.member_admission import MemberAdmission
 from host.joining.messages import File, Interface
+from host.joining.setup_steps import (
+    confirm_corosync_files,
+    corosync_conflicts,
+    finish,
+    refuse_findings,
+    refuse_running,
+    roll_back_interrupted_join,
+)
 from host.joining.static_cluster import KEY_CHARACTERS_MIN, local_links, parse_nodes, static_files
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.fence_agent_detection import suggest_agents
+from manage.actions.procedure import clean_exit_on_signal
 from manage.actions.ssh_logins import SshLogins
 from manage.common.option_parser import Parsed
 from manage.common.tool_error import Failure

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import re
-import signal
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from cib.configuration import cluster_options, nodes
@@ -14,7 +13,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib
 from crmsh.levels.operation.cluster_info import machine_setup
 from crmsh.levels.setup import cluster_firewalld, cluster_ssh
-from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node, report_joined
+from crmsh.levels.setup.cluster_remote_nodes import report_joined
 from crmsh.levels.setup.setup_options import (
     COMMON,
     INTERFACE,
@@ -27,27 +26,33 @@ from crmsh.levels.setup.setup_options import (
 )
 from crmsh.levels.setup.unattended_setup import IF_NEEDED, JoinCommand, SetupResult, read_secret_line, report_unchanged
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
-from heartbeat.corosync import config_files
 from heartbeat.ip_addresses import on_device
-from heartbeat.messages import Engine
-from host.install.errors import InstallError
-from host.install.system_setup import claim
-from host.joining import ca_distribution, corosync_join, node_service_control, remoted_control, sbd_join
+from host.joining import ca_distribution, remoted_control
 from host.joining.config_file_transfer import HA_CF, JoinFiles
 from host.joining.connection import PORT_DEFAULT, InviterConnection, JoinRefused, NotTrusted, connect
 from host.joining.host_facts import other_software, remote_port_conflicts
 from host.joining.invitation import Kind
 from host.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, VALID_MIN_OVER_SSH, invite, withdraw
 from host.joining.join_checks import about_name
+from host.joining.machine_setup import has_cluster, reject_on_remote_node
 from host.joining.member_admission import MemberAdmission
 from host.joining.messages import Finding, RemoteOffer
-from host.joining.new_node_client import JoinFindings, examine, has_joined, join_as_member, roll_back_join
+from host.joining.new_node_client import JoinFindings, examine, has_joined, join_as_member
 from host.joining.remote_node_admission import check_remote_name, refuse_earlier_versions
 from host.joining.remote_node_client import join_as_remote
 from host.joining.repeated_join import confirm_membership, is_used_token, remember_token
+from host.joining.setup_steps import (
+    confirm_corosync_files,
+    corosync_conflicts,
+    finish,
+    refuse_findings,
+    refuse_running,
+    roll_back_interrupted_join,
+)
 from host.joining.token import InvalidToken, JoinToken
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from manage.actions.procedure import clean_exit_on_signal
 from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.cib_backend import BackendError
 from manage.common.option_parser import REQUIRED, Option, Parsed, parse
@@ -144,78 +149,6 @@ def print_invitation(session: ShellSession, address: str, minutes: int, name: st
         "'pacekeeper' if crmsh is installed there):"
     )
     session.report(JoinCommand(line), line)
-
-
-def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence: str) -> None:
-    """Report the problems found by preflight checks.
-
-    Blocking problems raise CommandError unless -F was given. All other problems are printed as warnings.
-    """
-    refusing = []
-    for finding in found:
-        line = f"{finding.text}{f': {finding.remedy}' if finding.remedy else ''}"
-        if finding.refuses and not session.force:
-            refusing.append(f"  {line}")
-        else:
-            session.warning(line)
-    if refusing:
-        raise CommandError(f"{consequence} (use -F to proceed anyway)", tuple(refusing))
-
-
-def roll_back_interrupted_join(session: ShellSession, entrance: JoinFiles) -> None:
-    """Roll back the changes of an earlier join that was killed."""
-    if entrance.is_open and session.dry_run:
-        raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or rolled back first")
-    if entrance.is_open:
-        session.info("an earlier join was interrupted: rolling back its changes")
-        roll_back_join(entrance)
-
-
-def refuse_running(session: ShellSession) -> None:
-    """Raise CommandError if this machine is a running cluster node or a remote node."""
-    if is_remote_machine(NodeDirectories.from_environment().config):
-        raise CommandError("this machine is a remote node of a cluster: run 'crm cluster leave' first")
-    try:
-        state = session.backend.client().state()
-    except BackendError:
-        return
-    members = ", ".join(state.members) or state.node
-    raise CommandError(f"a cluster is already running on this machine ({members}): run 'crm cluster stop' first")
-
-
-def has_cluster() -> bool:
-    """Return whether this machine has an ha.cf."""
-    return (NodeDirectories.from_environment().config / HA_CF).exists()
-
-
-def finish(session: ShellSession, entrance: JoinFiles) -> None:
-    """Finish setting up a new node.
-
-    Keep a backup of the replaced files, make the standard cluster commands run Pacekeeper's tools, and enable start at
-    boot.
-    """
-    is_remote = is_remote_machine(NodeDirectories.from_environment().config)
-    withdraw(NodeDirectories.from_environment())  # A token of the previous cluster must not admit a node to this one.
-    sbd_join.commit()
-    for kept in entrance.commit():
-        is_of_cluster = not (is_remote or kept.startswith(str(config_files.DIRECTORY)))
-        session.info(
-            f"the files {'of the previous cluster' if is_of_cluster else 'that were replaced'} are now in {kept}"
-        )
-    try:
-        if aside := claim():
-            names = f"{len(aside)} commands, such as {aside[0].name}, now run Pacekeeper's tools"
-            session.info(
-                f"{names}; the original commands from other packages were renamed (for example to {aside[0]}.distrib)"
-            )
-    except InstallError as error:
-        session.warning(
-            f"{error}. Run 'pacekeeper place' to install Pacekeeper's commands. Until then, programs may "
-            "call the tools of another cluster manager"
-        )
-    if not (remoted_control.enable(wanted=True) if is_remote else node_service_control.enable()):
-        command = "crm cluster start" if is_remote else "heartbeat start"
-        session.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
 
 
 def join(session: ShellSession, arguments: list[str]) -> None:
@@ -394,29 +327,6 @@ def _connected(where: tuple[str, int], token: JoinToken, nothing: str) -> Iterat
         raise CommandError(f"{nothing}: {where[0]} does not respond ({error})", (more,)) from None
 
 
-def corosync_conflicts(engine: Engine) -> list[Finding]:
-    """Return the conflicts between a local Corosync installation and the cluster stack `engine`.
-
-    If `engine` is Corosync, a daemon that only runs with the package's default configuration does not count as a
-    conflict.
-    """
-    if engine == "corosync" and corosync_join.foreign_conf() is None:
-        return []
-    others = set(other_software(but_corosync=True))
-    return [each for each in other_software(only_running=engine == "corosync") if each not in others]
-
-
-def confirm_corosync_files(session: ShellSession) -> None:
-    """Ask before replacing another cluster's corosync.conf. Raise CommandError if the user does not confirm."""
-    path = corosync_join.foreign_conf()
-    can_prompt(session)
-    if path is not None and not session.confirm(f"{path} belongs to another cluster. Move it and its key aside?"):
-        raise CommandError(
-            f"{path} belongs to another cluster; nothing was changed. Confirm at the prompt or use -y to move it aside",
-            ("  to migrate that cluster instead, run 'crm cluster adopt --keep-corosync'",),
-        )
-
-
 def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
     """Check that the invitation is for this machine's node type (cluster node or remote node), and raise CommandError
     if not.
@@ -478,24 +388,6 @@ def _join(
     session.info(f"{here} is a member of {welcome.cluster or 'the cluster'}, with {members}")
     if len(welcome.members) == 1 and not welcome.sbd:
         session.info("unlike crmsh, the join sets no fencing delay or priority: two nodes have a built-in delay")
-
-
-@contextmanager
-def clean_exit_on_signal() -> Iterator[None]:
-    """Turn SIGINT, SIGTERM and SIGHUP into SystemExit, so that the command can finish rolling back its changes."""
-
-    def end(number: int, _: object) -> None:
-        raise SystemExit(128 + number)
-
-    before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
-    for number, handler in before.items():
-        if handler is not signal.SIG_IGN:  # keep ignoring the signal, for example under nohup
-            signal.signal(number, end)
-    try:
-        yield
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
 
 
 def parse_endpoint(word: str) -> tuple[str, int]:

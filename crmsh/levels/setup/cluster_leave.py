@@ -17,6 +17,7 @@ from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
 from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
 from host.joining.node_removal import leave_cluster
+from host.joining.setup_steps import warn_offline_nodes
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import change_attribute, remove_node
@@ -61,7 +62,7 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
     if on_corosync:
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
-        cluster_on_corosync.warn_offline_nodes(session, rollout.off)
+        warn_offline_nodes(session, rollout.off)
     else:
         change_files(session, RemoveNode(name))
     leave_cluster(NodeDirectories.from_environment())

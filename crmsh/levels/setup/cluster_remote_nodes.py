@@ -10,14 +10,12 @@ from cib.configuration import remote_nodes
 from cib.tree.xml import children, descendants
 from cib.typed_views.status_view import remote_state
 from crmd.client import ClientError
-from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import wait_until_idle
 from crmsh.levels.framework.confirmations import can_prompt
 from host.joining import remoted_control
 from host.joining.messages import RemoteOffer
 from host.joining.node_removal import deconfigure_remote
-from host.joining.remote_node_admission import remote_names
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import delete_node_status, remove_node
@@ -29,26 +27,6 @@ from manage.status.queries import active_nodes
 
 CONNECTED_S = 20.0
 _OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeout", "remote-allow-migrate")
-
-
-def runs_on_remote_node() -> bool:
-    """Whether this machine is a remote node."""
-    return is_remote_machine(NodeDirectories.from_environment().config)
-
-
-def reject_on_remote_node(command: str) -> None:
-    """Raise CommandError if this machine is a remote node."""
-    if runs_on_remote_node():
-        raise CommandError(f"{command}: this machine is a remote node: run the command on a cluster node")
-
-
-def filter_remote_nodes(session: ShellSession, names: list[str]) -> list[str]:
-    """Return the remote nodes among `names`, or an empty list if the cluster is unreachable."""
-    try:
-        remotes = remote_names(session.backend.parsed())
-    except BackendError:
-        return []
-    return [name for name in names if name in remotes]
 
 
 def control_service(session: ShellSession, action: str) -> None:

@@ -21,19 +21,20 @@ from crmsh.levels.setup import cluster_remote_nodes
 from crmsh.levels.setup.cluster_leave import change_files, evacuate_node, leave
 from crmsh.levels.setup.setup_options import QUIET
 from crmsh.levels.setup.unattended_setup import IF_NEEDED, SetupResult
-from crmsh.levels.stack import cluster_on_corosync, cluster_qdevice
-from heartbeat.config.ha_cf import read_ha_cf
+from crmsh.levels.stack import cluster_qdevice
 from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ip_addresses import is_loopback
-from host.corosync import local_corosync, node_list
+from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import unused_addresses
 from host.joining import firewalld
 from host.joining.host_facts import addresses_of
 from host.joining.join_checks import same_but_for_case
+from host.joining.machine_setup import nodes_of_stack, reject_on_remote_node
 from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, leave_cluster, retired_paths
 from host.joining.remote_node_admission import remote_names
+from host.joining.setup_steps import warn_offline_nodes
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
@@ -67,7 +68,7 @@ LEAVE_S_MAX = 60.0
 
 def remove(session: ShellSession, arguments: list[str]) -> None:
     """Remove nodes from the cluster permanently."""
-    cluster_remote_nodes.reject_on_remote_node("remove")
+    reject_on_remote_node("remove")
     was_quiet = session.quiet
     session.quiet |= any(word in QUIET for word in arguments)
     try:
@@ -184,18 +185,6 @@ def _still_present(session: ShellSession, names: list[str]) -> tuple[list[str], 
             session.info(f"{name} is not a node of this cluster")
     names = [name for name in names if name in present]
     return names, [name for name in names if name not in configured]
-
-
-def nodes_of_stack() -> list[str]:
-    """Return the nodes in the local corosync.conf or ha.cf."""
-    if local_corosync.is_engine():
-        with local_corosync.conf_errors_as_failure():
-            return [node.name for node in node_list.listed(local_corosync.read_root())]
-    path = NodeDirectories.from_environment().config / "ha.cf"
-    config = read_ha_cf(path, local_node_name()).config
-    if config is None:
-        raise CommandError(f"{path} has errors: run 'heartbeat check' for details")
-    return list(config.nodes)
 
 
 def _evacuate_remote(session: ShellSession, name: str, force: bool) -> None:
@@ -329,7 +318,7 @@ def _remove_from_corosync_conf(session: ShellSession, name: str) -> None:
             if error.rc not in (exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE) or time.monotonic() > deadline:
                 raise
             time.sleep(0.1)
-    cluster_on_corosync.warn_offline_nodes(session, rollout.off)
+    warn_offline_nodes(session, rollout.off)
     if differing := rollout.with_different_conf:
         raise CommandError(f"corosync.conf differs on {', '.join(differing)}: run 'crm corosync push' and 'reload'")
 

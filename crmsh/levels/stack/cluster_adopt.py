@@ -11,7 +11,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import wait_until_idle
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.stack import cluster_adopt_heartbeat
-from crmsh.levels.stack.cluster_migration_helpers import refuse, run_step, wait_for_controller
+from crmsh.levels.stack.cluster_migration_helpers import refuse, run_step
 from heartbeat.messages import Member, Status
 from host.adoption import (
     cib_secrets,
@@ -27,6 +27,7 @@ from host.adoption.config_conversion import our_cib
 from host.adoption.from_pacemaker import PacemakerCluster
 from host.adoption.preflight import KEEP
 from host.joining.member_admission import ask_status
+from host.joining.setup_steps import wait_for_controller
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name, host_name, local_node_name
 from manage.actions.edit_configuration import set_property

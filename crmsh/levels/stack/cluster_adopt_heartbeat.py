@@ -7,8 +7,9 @@ from crmd.classic_import.to_cib import describe
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import wait_until_idle
 from crmsh.levels.framework.confirmations import can_prompt
-from crmsh.levels.stack.cluster_migration_helpers import refuse, run_step, wait_for_controller
+from crmsh.levels.stack.cluster_migration_helpers import refuse, run_step
 from host.adoption import from_heartbeat
+from host.joining.setup_steps import wait_for_controller
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import set_property

@@ -25,7 +25,6 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import wait_until_idle
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.framework.json_documents import Value
-from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node
 from crmsh.levels.stack.cluster_migration_helpers import run_step
 from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.cluster_stack import ENGINES
@@ -37,6 +36,7 @@ from host.adoption.config_conversion import deadtime_s
 from host.backups.creation import stored_document
 from host.corosync.node_list import KEY_BYTES, PORT_DEFAULT
 from host.install.installed_paths import own_program
+from host.joining.machine_setup import reject_on_remote_node
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import CommandError
 from host.joining.messages import Finding
-from manage.cib_backend import BackendError
 from manage.common.tool_error import Failure
 
-_ANSWERS_S_MAX = 60.0
 Result = TypeVar("Result")
 
 
@@ -30,16 +27,3 @@ def refuse(findings: Iterable[Finding]) -> None:
         raise CommandError(
             "this cluster cannot be migrated while its resources are running; nothing was changed", lines
         )
-
-
-def wait_for_controller(session: ShellSession) -> None:
-    """Wait until the newly started controller responds. Raise BackendError on timeout."""
-    until = time.monotonic() + _ANSWERS_S_MAX
-    while True:
-        try:
-            session.backend.client().state()
-            return
-        except BackendError:
-            if time.monotonic() > until:
-                raise
-            time.sleep(0.1)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.stack.timing_documents import CorosyncTiming, NodeTimeouts
 from heartbeat.config.corosync_conf import BadConf
@@ -18,13 +16,6 @@ from ipc.system.node_name import local_node_name
 from manage.cib_backend import BackendError
 
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
-
-
-def warn_offline_nodes(session: ShellSession, off: Sequence[str]) -> None:
-    """Print how to update each node that was offline when the node list changed."""
-    for name in off:
-        ways = f"run 'crm corosync pull {local_node_name()}' on that node, or 'crm cluster add {name}' on this one"
-        session.warning(f"{name} is offline and cannot rejoin with its old corosync.conf: {ways}")
 
 
 def address(session: ShellSession, old: str, new: str) -> None:

@@ -13,15 +13,15 @@ from msgspec.structs import replace
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.operation import single_node_restart
-from crmsh.levels.setup.cluster_join import has_cluster
 from crmsh.levels.setup.setup_options import converted
-from crmsh.levels.stack.cluster_on_corosync import warn_offline_nodes
 from heartbeat.config.ha_cf_values import BadValue, whole_number
 from host.corosync import local_corosync, node_list, quorum_device
 from host.corosync.config_rollout import Rollout
 from host.corosync.qnetd_server import PORT_DEFAULT, QnetdServer
 from host.corosync.quorum_device import Device
 from host.joining.host_facts import is_this_machine
+from host.joining.machine_setup import has_cluster
+from host.joining.setup_steps import warn_offline_nodes
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import command_error_text, run_on

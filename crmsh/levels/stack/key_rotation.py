@@ -7,11 +7,11 @@ import shlex
 from crmd.client_errors import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.setup.cluster_remote_nodes import reject_on_remote_node
 from heartbeat.config.ha_cf import read_ha_cf
 from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
 from host.joining.ca_rotation import rotate_authority
+from host.joining.machine_setup import reject_on_remote_node
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.key_rotation import rotate_key

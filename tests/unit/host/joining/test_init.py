@@ -13,7 +13,9 @@ import pytest
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
-from crmsh.levels.setup import cluster_init, cluster_join
+from crmsh.levels.setup import cluster_init
+from host.joining import setup_steps
+from host.joining.machine_setup import has_cluster
 from host.joining.messages import File, Interface
 from manage.cib_backend import FileBackend
 
@@ -76,11 +78,11 @@ def test_finished_setup_leaves_no_sbd_backup_or_old_invitation(tmp_path: Path, m
     (tmp_path / "backup").touch()
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path))
     monkeypatch.setattr("host.joining.sbd_join._BACKUP", tmp_path / "backup")
-    monkeypatch.setattr(cluster_join, "claim", list)
-    monkeypatch.setattr(cluster_join.node_service_control, "enable", lambda: True)
+    monkeypatch.setattr(setup_steps, "claim", list)
+    monkeypatch.setattr(setup_steps.node_service_control, "enable", lambda: True)
     withdrawn: list[object] = []
-    monkeypatch.setattr(cluster_join, "withdraw", withdrawn.append)
-    cluster_join.finish(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
+    monkeypatch.setattr(setup_steps, "withdraw", withdrawn.append)
+    setup_steps.finish(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
     assert not (tmp_path / "backup").exists()
     assert withdrawn
 
@@ -160,7 +162,7 @@ def conf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_corosync_conf_can_be_edited_between_the_stages(init: Init, conf: Path) -> None:
     assert "run 'crm cluster init corosync' first" in init("cluster -y")[1]
     assert init("corosync -y -i eth0 -n shop")[0] == []
-    assert not cluster_join.has_cluster()
+    assert not has_cluster()
     conf.write_text(conf.read_text().replace("shop", "store"))
     assert init("cluster -y")[0] == [("store", [])]
 
