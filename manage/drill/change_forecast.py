@@ -4,18 +4,11 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
-from cib.tree.xml import Element, clone
+from cib.tree.xml import Element
 from manage.drill.failover_forecast import Forecaster
-from manage.drill.failover_simulation import ROUNDS_MAX
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.forecast_regressions import answer_of, describe_regression
-from manage.simulation.status_updates import write_changes
-from pengine.local_timezone import process_zone
-from pengine.scheduler import schedule
-from pengine.simulation.graph_execution import simulate
-from pengine.unpack import unpack_element
 
 
 class NewRisk(Struct, frozen=True):
@@ -24,17 +17,6 @@ class NewRisk(Struct, frozen=True):
     node: str
     services: list[str]
     text: str
-
-
-def settled(cib: Element, now: int) -> Element:
-    """Return a copy of a CIB in which all pending actions have succeeded."""
-    root = clone(cib)
-    for _ in range(ROUNDS_MAX):
-        outcome = schedule(unpack_element(root, process_zone(), as_run=is_of_pacekeeper(root)), now)
-        if not (changes := simulate(outcome.cluster, outcome.graph).changes):
-            break
-        write_changes(root, changes)
-    return root
 
 
 def new_risks(before: Element, after: Element, evidence: Evidence, now: int) -> list[NewRisk]:

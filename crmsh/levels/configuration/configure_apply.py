@@ -41,9 +41,10 @@ from manage.configuration.running_resource_removal import not_configured, predic
 from manage.configuration.sections import object_id
 from manage.configuration.undeclared_values import OperatorState
 from manage.configuration.working_copy import WorkingCopy
-from manage.drill.change_forecast import NewRisk, new_risks, settled
+from manage.drill.change_forecast import NewRisk, new_risks
 from manage.drill.forecast_inputs import gather
 from manage.simulation.json_output import PlannedAction, planned_actions
+from manage.simulation.settled_cib import settled
 from manage.text_diff import exact_differences
 
 OPTIONS = (

@@ -8,7 +8,7 @@ import pytest
 
 from cib.tree.xml import parse_xml, to_text
 from manage.cib_backend import FileBackend
-from manage.drill.change_forecast import settled
+from manage.simulation.settled_cib import settled
 from tests.unit.crmsh.shell import Ran, run
 
 pytestmark = pytest.mark.slow
