@@ -21,13 +21,14 @@ from crmsh.levels.configuration import (
 )
 from crmsh.levels.fencing import fencing_wizard, sbd
 from crmsh.levels.framework.json_documents import Diff, Files, Names, Settings, Text, Value
-from crmsh.levels.operation import alert, cluster_check, cluster_drill_random, cluster_health, cluster_info, node
+from crmsh.levels.operation import alert, cluster_check, cluster_drill_random, cluster_health, node
 from crmsh.levels.resources import ra, resource_failures, resource_reload, resource_secrets, resource_status
 from crmsh.levels.setup import console_service, remote_administration, unattended_setup
 from crmsh.levels.stack import corosync, corosync_link, timing_documents
 from crmsh.shell import history_filters, history_incidents, history_log, history_transition
 from crmsh.tools.crm_resource_operations import OperationHistory
 from host.rolling_restart.control import Progress
+from host.setup.machine_state import MachineSetup, SetupResult
 from manage.actions.fence_device_checks import FencingTest
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.as_json import ConfigurationObjects
@@ -80,8 +81,8 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
     ("cluster fence-test", FencingTest, ""),
     ("cluster health", cluster_health.ClusterHealth, ""),
     ("cluster health", Diff, "`knet --fix` with `--dry-run`"),
-    ("cluster info", cluster_info.MachineSetup, ""),
-    ("cluster init, cluster join, cluster remove", unattended_setup.SetupResult, ""),
+    ("cluster info", MachineSetup, ""),
+    ("cluster init, cluster join, cluster remove", SetupResult, ""),
     ("cluster init", unattended_setup.JoinCommand, "if it invites a node"),
     ("cluster remote show", remote_administration.RemoteAccess, ""),
     ("cluster status", cluster.Membership, ""),

@@ -8,10 +8,11 @@ from msgspec import Struct
 
 from crmsh.levels.fencing import cluster_init_sbd
 from crmsh.levels.framework.command_framework import CommandError, Completion, ShellSession
-from crmsh.levels.setup import cluster_firewalld, cluster_init_admin, cluster_init_filesystem, cluster_ssh
+from crmsh.levels.setup import cluster_init_admin, cluster_init_filesystem
 from crmsh.levels.setup.cluster_join import VALID, parse_minutes
 from crmsh.levels.setup.setup_options import (
     COMMON,
+    FIREWALLD,
     INTERFACE,
     NODE_NAME,
     converted,
@@ -26,6 +27,7 @@ from heartbeat.messages import Engine
 from host.corosync.node_list import TRANSPORTS
 from host.joining.host_facts import interfaces
 from host.joining.interface_matching import networks
+from host.setup import firewall, ssh_access
 from manage.actions.ssh_logins import SshLogins
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, parse
 
@@ -54,8 +56,8 @@ def _without_ssh(step: Callable[[ShellSession, Parsed], object]) -> Step:
 
 
 STAGES = (
-    Stage("ssh", (), lambda *_: None, lambda session, *_: cluster_ssh.init(session)),
-    Stage(cluster_firewalld.STAGE, (), lambda *_: None, lambda session, *_: cluster_firewalld.set_up(session)),
+    Stage("ssh", (), lambda *_: None, lambda session, *_: ssh_access.set_up_cluster(session)),
+    Stage("firewalld", (), lambda *_: None, lambda session, *_: firewall.open_ports(session)),
     Stage(
         cluster_qdevice.STAGE,
         cluster_qdevice.OPTIONS,
@@ -100,7 +102,7 @@ _STACK = (
 )
 _NEW_CLUSTER = (
     *_STACK,
-    cluster_firewalld.OPTION,
+    FIREWALLD,
     Option("key_file", ("--key-file",), value=REQUIRED),
     Option("if_needed", (IF_NEEDED,)),
     Option("no_csync2", ("-x", "--skip-csync2-sync")),  # Always in effect, as in crmsh 5.

@@ -1,32 +1,10 @@
-"""The `crm cluster` commands for remote nodes: service control, joining, leaving and removal."""
+"""`crm cluster start` and the other service commands on a remote node."""
 
 from __future__ import annotations
 
-import time
-from contextlib import suppress
-from functools import partial
-
-from cib.configuration import remote_nodes
-from cib.tree.xml import children, descendants
-from cib.typed_views.status_view import remote_state
-from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.framework.command_progress import wait_until_idle
-from crmsh.levels.framework.confirmations import can_prompt
 from host.joining import remoted_control
-from host.joining.messages import RemoteOffer
-from host.joining.node_removal import deconfigure_remote
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.edit_configuration import edit
-from manage.actions.nodes import delete_node_status, remove_node
-from manage.actions.resource_parameters import find_resource, set_parameter
-from manage.cib_backend import BackendError
-from manage.configuration.delete_objects import remove_object
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes
-
-CONNECTED_S = 20.0
-_OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeout", "remote-allow-migrate")
 
 
 def control_service(session: ShellSession, action: str) -> None:
@@ -42,92 +20,3 @@ def control_service(session: ShellSession, action: str) -> None:
         raise CommandError(
             "cannot change whether this remote node starts at boot: systemd is not running or has no unit for it"
         )
-
-
-def report_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
-    """Wait briefly for the cluster to connect to this new remote node, and report the result."""
-    if not offer.is_connected:
-        setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
-        session.info(
-            f"this machine becomes the guest node {offer.node} of {cluster} when you add '{setting}' to "
-            "the resource that runs this virtual machine"
-        )
-        return
-    until = time.monotonic() + CONNECTED_S
-    while time.monotonic() < until:
-        with suppress(BackendError, ClientError):
-            state = remote_state(session.backend.parsed(), offer.node)
-            if state is not None and state.in_ccm:
-                session.info(f"this machine is the remote node {offer.node} of {cluster}")
-                return
-        time.sleep(0.2)
-    session.warning(
-        f"this machine is registered in {cluster} as {offer.node}, but is not connected yet: run 'crm "
-        "status' on a cluster node for the reason"
-    )
-
-
-def leave(session: ShellSession) -> None:
-    """Stop this remote node and remove its certificate. A remote node cannot remove itself from the CIB."""
-    can_prompt(session)
-    if not session.confirm("Move all resources off this remote node and remove its certificate permanently?"):
-        raise CommandError("nothing was done: confirm at the prompt, or use -y")
-    deconfigure_remote(NodeDirectories.from_environment())
-    session.info(
-        "this machine has left the cluster; if it is still listed, run 'crm cluster remove NODE' on a cluster node"
-    )
-
-
-def remove_remote_node(session: ShellSession, name: str, force: bool) -> None:
-    """Remove a remote node that runs no resources from the CIB's configuration and status.
-
-    The cluster then no longer accepts the node's certificate.
-    """
-    known = remote_nodes(session.backend.parsed()).get(name)
-    if known is not None and not known.launcher and session.backend.live and not session.dry_run:
-        # Stop the connection while it is still configured, so that the node disconnects cleanly and is not fenced.
-        edit(session.backend, partial(_stop_connection, name=name), force)
-        wait_until_idle(session)
-        if not force and (holders := active_nodes(session.read_cib(), name)):
-            text = f"the connection resource of {name} did not stop on {holders[0]}: run 'crm status' for the reason"
-            raise CommandError(f"{text}, or use -F to remove the node anyway")
-    if known is not None:
-        edit(session.backend, partial(_disconnect, name=name, launcher=known.launcher), force)
-        if session.backend.live and not session.dry_run:
-            wait_until_idle(session)
-    if session.backend.live and not session.dry_run:
-        # Members in standby or offline keep the connection's history. The scheduler would infer a node from that
-        # history, and fence the node once it has no status.
-        session.backend.client().cleanup(name, refresh=True)
-    edit(session.backend, partial(_remove_entry, name=name), force)
-    delete_node_status(session.backend, name, name)
-    if not session.dry_run:
-        session.info(
-            f"{name} was removed and its certificate is no longer valid; run 'crm cluster leave' on that machine"
-        )
-
-
-def _stop_connection(copy: WorkingCopy, name: str) -> None:
-    set_parameter(copy, find_resource(copy, name), "meta_attributes", "target-role", "Stopped")
-
-
-def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
-    """Remove a remote node's connection resource from the configuration.
-
-    For a guest node, `launcher` is the resource that runs the guest, such as a virtual machine. It keeps running, and
-    only the attributes that make it a guest node are removed.
-    """
-    if not launcher:
-        remove_object(copy, find_resource(copy, name), force=True)
-        return
-    for pair in list(descendants(find_resource(copy, launcher))):
-        parent = pair.getparent()
-        if pair.get("name") in _OF_GUESTS and parent is not None and parent.tag == "meta_attributes":
-            copy.document.remove(pair)
-            if not children(parent):
-                copy.document.remove(parent)
-
-
-def _remove_entry(copy: WorkingCopy, name: str) -> None:
-    if copy.find_node(name) is not None:
-        remove_node(copy, name)

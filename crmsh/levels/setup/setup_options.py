@@ -11,9 +11,9 @@ from typing import TypeVar
 from crmsh.levels.framework.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import FORCE, can_prompt
 from heartbeat.config.ha_cf_values import BadValue, node_name
-from host.joining.config_file_transfer import HA_CF, JoinFiles
+from host.setup.machine_state import node_name_for_setup
 from ipc.files.node_directories import NodeDirectories
-from ipc.system.node_name import chosen_node_name, host_name, stored_node_name
+from ipc.system.node_name import chosen_node_name
 from manage.actions.ssh_logins import SshLogins, ssh_logins
 from manage.common.option_parser import REQUIRED, Option, Parsed
 from manage.common.tool_error import format_os_error
@@ -28,6 +28,7 @@ COMMON = (
     Option("no_agent", ("--no-use-ssh-agent",)),
 )
 INTERFACE = Option("interface", ("-i", "--interface"), value=REQUIRED)
+FIREWALLD = Option("firewalld", ("--firewalld",))
 NODE_NAME = Option("node_name", ("--node-name",), value=REQUIRED)
 
 
@@ -54,22 +55,9 @@ def converted(option: str, word: str, convert: Callable[[str], Value]) -> Value:
 
 
 def name_for_setup(options: Parsed) -> AbstractContextManager[None]:
-    """Select the local node's name for an `init` or `join`. Raises CommandError.
-
-    A new setup ignores the stored name, which may come from the machine that this one was cloned from. A repeated or
-    interrupted setup keeps it.
-    """
-    directories = NodeDirectories.from_environment()
+    """Apply `--node-name` during an `init` or `join`. Raises Failure."""
     given = converted("--node-name", options.get("node_name"), node_name) if options.has("node_name") else ""
-    is_repeated = options.has("if_needed") and (directories.config / HA_CF).exists()
-    stored = stored_node_name(directories)
-    if is_repeated and stored and given not in ("", stored):
-        raise CommandError(
-            f"--node-name '{given}': this machine is already the node {stored}: correct the option, or run "
-            "'crm cluster leave' first"
-        )
-    keeps_stored = stored and (is_repeated or JoinFiles(directories).is_open)
-    return chosen_node_name(given or (stored if keeps_stored else host_name()))
+    return chosen_node_name(node_name_for_setup(given, if_needed=options.has("if_needed")))
 
 
 def _require_access() -> None:

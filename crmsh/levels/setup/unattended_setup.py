@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from contextlib import nullcontext
-from typing import Literal
 
 from msgspec import Struct
 
@@ -15,28 +14,11 @@ IF_NEEDED = "--if-needed"
 SECRET_BYTES_MAX = 4096
 
 
-class SetupResult(Struct, frozen=True):
-    """The result of creating or joining a cluster, or of removing nodes."""
-
-    result: Literal["changed", "unchanged"]
-
-
 class JoinCommand(Struct, frozen=True):
     """The details of the command that a new node must run to join the cluster."""
 
     command: str
     """The command to run on the new node. It contains the secret token, and is valid input for `--token-file`."""
-
-
-def report_unchanged(session: ShellSession, text: str, *, is_stopped: bool) -> None:
-    """Tell the user that this machine is already set up as a cluster node.
-
-    If the node is stopped, do not start it, because it may be under repair.
-    """
-    session.info(text)
-    if is_stopped:
-        session.warning("this node is stopped: run 'crm cluster start' to start it")
-    session.report(SetupResult("unchanged"))
 
 
 def read_secret_line(session: ShellSession, path: str, expected: str) -> tuple[str, str]:

@@ -11,7 +11,7 @@ WATCHED = (
     "docs/user/maintenance.md",
     "host/joining/",
     "crmsh/levels/setup/",
-    "crmsh/levels/setup/node_removal.py",
+    "host/setup/",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 WATCHED = (
     "crmsh/levels/setup/cluster_init.py",
-    "crmsh/levels/setup/cluster_init_nodes.py",
+    "host/setup/",
     "crmsh/levels/stack/cluster_qdevice.py",
     "crmsh/levels/setup/node_removal.py",
     "crmsh/levels/operation/single_node_restart.py",

@@ -14,7 +14,7 @@ WATCHED = (
     "host/joining/",
     "crmsh/levels/setup/cluster_init",
     "crmsh/levels/setup/cluster_join.py",
-    "crmsh/levels/setup/node_removal.py",
+    "host/setup/",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.parametrize("engine", ["heartbeat", "corosync"])]
 SERVICE = """\

@@ -6,9 +6,11 @@ import pytest
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup import cluster_geo
+from host.setup import geo
 from manage.actions.booth_files import BoothFiles
 from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 from tests.unit.crmsh.samples import TWO_NODES
 
 SITES = "-s 'a=192.0.2.1 b=192.0.2.2'"
@@ -45,11 +47,11 @@ def test_site_address_has_exactly_one_resource(backend, exists):
     if exists:
         copy.enter("primitive site-ip ocf:heartbeat:IPaddr2 params ip=192.0.2.77")
     for _ in range(2):
-        cluster_geo.add_resources(copy, "192.0.2.77")
+        geo.add_resources(copy, "192.0.2.77")
     assert [each.get("value") for each in copy.document.root.iter("nvpair")].count("192.0.2.77") == 1
     assert (copy.find("booth-with-ip") is not None) == exists
-    with pytest.raises(CommandError, match="delete or rename g-booth"):
-        cluster_geo.add_resources(copy, "192.0.2.78")
+    with pytest.raises(Failure, match="delete or rename g-booth"):
+        geo.add_resources(copy, "192.0.2.78")
 
 
 def test_settings_are_read_despite_quotes_comments_and_crlf():

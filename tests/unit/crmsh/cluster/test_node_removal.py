@@ -7,8 +7,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from crmsh.levels.setup import node_removal
 from host.joining import node_removal as local_removal
+from host.setup import removal
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
@@ -108,8 +108,8 @@ def test_removed_node_keeps_its_cib_and_key_under_other_names(cib: Path, monkeyp
 @pytest.mark.parametrize("code", [exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE])
 def test_node_list_change_is_retried_after_a_membership_change(code: int, monkeypatch: pytest.MonkeyPatch) -> None:
     rollout = Mock(off=[], with_different_conf=[])
-    monkeypatch.setattr(node_removal, "Rollout", Mock(side_effect=[Failure(code, "new DC"), rollout]))
-    node_removal._remove_from_corosync_conf(Mock(), "beta")  # noqa: SLF001
+    monkeypatch.setattr(removal, "Rollout", Mock(side_effect=[Failure(code, "new DC"), rollout]))
+    removal._remove_from_corosync_conf(Mock(), "beta")  # noqa: SLF001
     rollout.remove.assert_called_once_with("beta")
 
 

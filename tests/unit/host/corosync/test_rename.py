@@ -6,8 +6,8 @@ from unittest.mock import Mock
 import pytest
 from lxml import etree
 
-from crmsh.levels.setup import cluster_rename
 from heartbeat.config.corosync_conf import parse, with_value
+from host.setup.rename import rename_cluster
 from tests.unit.host.corosync.test_rollout import Members
 
 
@@ -15,17 +15,17 @@ from tests.unit.host.corosync.test_rollout import Members
 def rename(tmp_path, monkeypatch):
     path = tmp_path / "corosync.conf"
     monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(path))
-    monkeypatch.setattr(cluster_rename.local_corosync, "is_engine", lambda: True)
-    monkeypatch.setattr(cluster_rename, "locked", lambda *_: nullcontext())
-    monkeypatch.setattr(cluster_rename, "set_property", Mock())
+    monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
+    monkeypatch.setattr("manage.actions.cluster_lock.locked", lambda *_: nullcontext())
+    monkeypatch.setattr("host.setup.rename.set_property", Mock())
 
     def run(running=2, agent="Dummy", setting=(), dry_run=False):
         members, session = Members(path, 2, running), Mock(dry_run=dry_run)
         if setting:
             path.write_text(with_value(path.read_text(), *setting))
         session.backend.client.return_value = members
-        session.read_cib.return_value = etree.XML(f'<cib><primitive id="r" type="{agent}"/></cib>')
-        cluster_rename.rename(session, ["web store"])
+        session.backend.parsed().root = etree.XML(f'<cib><primitive id="r" type="{agent}"/></cib>')
+        rename_cluster(session, "web store")
         return [parse(text).get("totem.cluster_name") for text in members.texts], session.warning.call_args.args[0]
 
     return run

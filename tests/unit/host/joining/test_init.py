@@ -17,6 +17,7 @@ from crmsh.levels.setup import cluster_init
 from host.joining import setup_steps
 from host.joining.machine_setup import has_cluster
 from host.joining.messages import File, Interface
+from host.setup import creation
 from manage.cib_backend import FileBackend
 
 ROOM, CABLE = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 1500)
@@ -42,12 +43,12 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
         ha_cf = next(file.content.decode() for file in files if file.name == "ha.cf")
         begun.append((name, re.findall(r"(?m)^ucast (\w+)", ha_cf)))
 
-    monkeypatch.setattr(cluster_init, "create_cluster", begin)
+    monkeypatch.setattr(creation, "create_cluster", begin)
     monkeypatch.setattr(cluster_init, "interfaces", lambda: iter((ROOM, CABLE)))
-    monkeypatch.setattr(cluster_init, "other_software", lambda **_: ())
-    monkeypatch.setattr(cluster_init, "corosync_conflicts", lambda engine: ())
-    monkeypatch.setattr(cluster_init, "about_name", lambda name: ())
-    monkeypatch.setattr(cluster_init, "finish", lambda *_: None)
+    monkeypatch.setattr(creation, "other_software", lambda **_: ())
+    monkeypatch.setattr(creation, "corosync_conflicts", lambda engine: ())
+    monkeypatch.setattr(creation, "about_name", lambda name: ())
+    monkeypatch.setattr(creation, "finish", lambda *_: None)
     monkeypatch.setattr(cluster_init, "print_invitation", lambda *_: None)
 
     def entered(options: str = "", answers: Sequence[str] | None = None) -> tuple[list[object], str]:
@@ -151,10 +152,10 @@ def conf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return the path of corosync.conf on a machine whose Corosync is simulated."""
     path = tmp_path / "corosync/corosync.conf"
     for name, value in (("DIRECTORY", path.parent), ("CONF", path), ("KEY", path.with_name("authkey"))):
-        monkeypatch.setattr(cluster_init.config_files, name, value)
-    monkeypatch.setattr(cluster_init.config_files, "validation_errors", lambda _: ())
-    monkeypatch.setattr(cluster_init.local_corosync, "is_installed", lambda: True)
-    monkeypatch.setattr(cluster_init, "MemberAdmission", lambda _: SimpleNamespace(links=lambda: [ROOM]))
+        monkeypatch.setattr(creation.config_files, name, value)
+    monkeypatch.setattr(creation.config_files, "validation_errors", lambda _: ())
+    monkeypatch.setattr(creation.local_corosync, "is_installed", lambda: True)
+    monkeypatch.setattr(creation, "MemberAdmission", lambda _: SimpleNamespace(links=lambda: [ROOM]))
     monkeypatch.setattr("host.corosync.service_control.stop", lambda: None)
     return path
 
@@ -169,7 +170,7 @@ def test_corosync_conf_can_be_edited_between_the_stages(init: Init, conf: Path) 
 
 def test_cluster_stage_rejects_the_node_list_of_an_existing_cluster(init: Init, conf: Path) -> None:
     init("corosync -y -i eth0")
-    conf.write_text(cluster_init.node_list.with_node(conf.read_text(), "peer", {0: "10.0.0.2"}))
+    conf.write_text(creation.node_list.with_node(conf.read_text(), "peer", {0: "10.0.0.2"}))
     begun, output = init("cluster -F")
     assert begun == []
     assert "must contain only" in output
@@ -194,7 +195,7 @@ def test_join_stages(arguments: str, error: str) -> None:
 
 def test_firewall_is_opened_only_on_request_and_after_validation(init: Init, monkeypatch: pytest.MonkeyPatch) -> None:
     opened = []
-    monkeypatch.setattr(cluster_init.cluster_firewalld, "set_up", lambda _, engine: opened.append(engine))
+    monkeypatch.setattr(creation.firewall, "open_ports", lambda _, engine: opened.append(engine))
     init("-y -i eth0")
     init("-y -i eth7 --firewalld")
     assert opened == []

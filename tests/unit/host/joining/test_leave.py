@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.levels.setup import cluster_leave
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -22,7 +21,7 @@ from tests.unit.crmsh.shell import run
 def test_leave_requires_confirmation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, line: str, node: str, why: str
 ) -> None:
-    monkeypatch.setattr(cluster_leave, "own_name", lambda backend: node)
+    monkeypatch.setattr("host.setup.leave.own_name", lambda backend: node)
     cib = tmp_path / "cib.xml"
     cib.write_text(TWO_NODES)
     ran = run(cib, line)
@@ -32,7 +31,7 @@ def test_leave_requires_confirmation(
 
 
 def test_last_node_cannot_leave(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cluster_leave, "own_name", lambda backend: "alpha")
+    monkeypatch.setattr("host.setup.leave.own_name", lambda backend: "alpha")
     cib = tmp_path / "cib.xml"
     cib.write_text(TWO_NODES.replace('<node id="beta" uname="beta"/>', ""))
     assert "alpha is the only node and cannot leave: run 'crm cluster stop'" in run(cib, "cluster leave -y").err

@@ -9,7 +9,6 @@ import pytest
 from cib.document import Document
 from cib.typed_views.empty_cib import is_unconfigured
 from crmsh.levels.framework.command_framework import ShellSession
-from crmsh.levels.operation.cluster_info import machine_setup
 from crmsh.levels.setup import cluster_init, cluster_join
 from crmsh.levels.setup.unattended_setup import read_secret_line
 from heartbeat.config.ha_cf import parse_ha_cf
@@ -17,6 +16,8 @@ from host.joining.config_file_transfer import JoinFiles
 from host.joining.messages import File, Interface
 from host.joining.static_cluster import local_links, parse_nodes, static_files
 from host.joining.token import JoinToken
+from host.setup import creation
+from host.setup.machine_state import machine_setup
 from ipc.files.node_directories import NodeDirectories
 from manage.cib_backend import LiveBackend
 from manage.common.tool_error import Failure
@@ -135,7 +136,7 @@ def test_bad_token_file_is_rejected_without_quoting_it(session, tmp_path: Path, 
 def test_token_file_holds_a_token_or_a_command(session, monkeypatch, prefix, words, endpoint) -> None:
     install()
     asked = []
-    monkeypatch.setattr(cluster_join, "_require_membership", lambda _, *invitation: asked.append(invitation))
+    monkeypatch.setattr("host.setup.join._require_membership", lambda _, *invitation: asked.append(invitation))
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(f"{prefix} {TOKEN.text}\n".encode())))
     cluster_join.join(session, ["--if-needed", "--token-file", "-", *words])
     assert asked == [(endpoint, TOKEN)]
@@ -154,9 +155,9 @@ def test_repeated_init_leaves_a_stopped_node_alone_even_if_forced(session: Shell
 def test_repeated_init_completes_a_cluster_that_may_be_in_use(session: ShellSession, monkeypatch) -> None:
     install(commit=False)
     steps = []
-    monkeypatch.setattr(cluster_init.node_service_control, "start", lambda: steps.append("start"))
-    monkeypatch.setattr(cluster_init, "finish", lambda *_: steps.append("finish"))
-    monkeypatch.setattr(cluster_init, "roll_back_interrupted_join", lambda *_: steps.append("roll back"))
+    monkeypatch.setattr(creation.node_service_control, "start", lambda: steps.append("start"))
+    monkeypatch.setattr(creation, "finish", lambda *_: steps.append("finish"))
+    monkeypatch.setattr(creation, "roll_back_interrupted_join", lambda *_: steps.append("roll back"))
     cluster_init.init(session, ["--if-needed"])
     assert steps == ["start", "finish"]
 

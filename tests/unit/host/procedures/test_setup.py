@@ -5,11 +5,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from crmsh.levels.setup import cluster_join as joining
 from crmsh.levels.setup import console_service
 from host.joining import firewalld
 from host.joining.messages import Finding, Member
 from host.joining.token import JoinToken
+from host.setup import join as joining
 from manage.cib_backend import LiveBackend
 from tests.unit.fake_nodes import FakeNodes
 

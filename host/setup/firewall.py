@@ -1,54 +1,51 @@
-"""`crm cluster init firewalld`: allow cluster traffic in firewalld's default zone."""
+"""Allows cluster traffic in firewalld's default zone."""
 
 from __future__ import annotations
 
 import shutil
 
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.operation.cluster_info import machine_setup
 from host.corosync import local_corosync
 from host.joining import firewalld
+from host.setup.machine_state import machine_setup
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from manage.actions.procedure import ProcedureContext, ProcedureError
 from manage.actions.run_on_nodes import command_error_text, run_on
-from manage.common.option_parser import Option
 
-STAGE = "firewalld"
-OPTION = Option("firewalld", ("--firewalld",))
 _OWN, _COROSYNC = "pacekeeper", "high-availability"
 _COMMAND_S = 120.0
 
 
-def set_up(session: ShellSession, engine: str = "") -> None:
+def open_ports(context: ProcedureContext, engine: str = "") -> None:
     """Enable the cluster's firewalld services on all nodes, or on this machine if the cluster is not running.
 
     `engine` is the stack of a cluster that is about to be created.
     """
-    setup = machine_setup(session.backend)
-    nodes = setup.nodes if setup.state == "running" and setup.nodes else (setup.node,)
+    setup = machine_setup(context.backend)
+    nodes = setup.nodes_to_set_up
     engine = engine or setup.engine
     with_corosync = engine == "corosync" if engine else local_corosync.is_installed()
     services = [_OWN, _COROSYNC] if with_corosync else [_OWN]
-    if session.dry_run:
-        session.info(f"firewalld would allow {' and '.join(services)} on {', '.join(nodes)}")
+    if context.dry_run:
+        context.info(f"firewalld would allow {' and '.join(services)} on {', '.join(nodes)}")
         return
     failed, record = [], str(NodeDirectories.from_environment().config / firewalld.RECORD)
     for ran in run_on(nodes, ["sh", "-c", firewalld.OPEN, "sh", record, *services], _COMMAND_S):
         if ran.code == firewalld.NOT_INSTALLED:
-            session.warning(f"{ran.node}: firewalld is not installed, so no port was opened")
+            context.warning(f"{ran.node}: firewalld is not installed, so no port was opened")
         elif ran.code:
             failed.append(f"  {ran.node}: {command_error_text(ran)}")
         else:
-            session.info(f"{ran.node}: firewalld allows {' and '.join(services)} in its default zone")
+            context.info(f"{ran.node}: firewalld allows {' and '.join(services)} in its default zone")
     if failed:
-        raise CommandError("cannot configure firewalld", tuple(failed))
+        raise ProcedureError("cannot configure firewalld", tuple(failed))
 
 
-def print_hint(session: ShellSession) -> None:
+def warn_if_closed(context: ProcedureContext) -> None:
     """Explain how to open the ports if firewalld is running. crmsh would open them without being asked."""
     if shutil.which("firewall-cmd"):
         (ran,) = run_on([local_node_name()], ["firewall-cmd", f"--query-service={_OWN}"], _COMMAND_S)
         if ran.code in (1, 101):  # The service is not enabled, or its definition is not loaded.
-            session.warning(
-                f"firewalld may block cluster traffic: use --firewalld, or run 'crm cluster init {STAGE}' on each node"
+            context.warning(
+                "firewalld may block cluster traffic: use --firewalld, or run 'crm cluster init firewalld' on each node"
             )

@@ -1,0 +1,71 @@
+"""Removes the local node from its cluster, with the steps that the removal of other nodes shares."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from cib.configuration import voters
+from crmd.client import ClientError
+from heartbeat.file_changes import FileChange, RemoveNode
+from host.corosync import local_corosync
+from host.corosync.config_rollout import Rollout
+from host.joining.node_removal import leave_cluster
+from host.joining.setup_steps import warn_offline_nodes
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.edit_configuration import edit
+from manage.actions.nodes import change_attribute, remove_node
+from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
+from manage.actions.watchdog_fencing import refuse_loss_of_fencing
+from manage.cib_backend import BackendError, own_name, read_cib
+from manage.status.queries import running_on
+
+
+def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
+    """Move this node's resources away and remove the node permanently. Only `force` overrides the checks."""
+    name = own_name(context.backend)
+    known = list(voters(context.backend.parsed()))
+    if known == [name]:
+        raise ProcedureError(f"{name} is the only node and cannot leave: run 'crm cluster stop' to stop the cluster")
+    if not force:
+        refuse_loss_of_fencing(context.backend.parsed(), [name])
+    require_approval(context, f"Move all resources off {name} and remove it from the cluster permanently?")
+    on_corosync = local_corosync.is_engine()
+    if on_corosync:
+        Rollout(context.backend.client()).remove(name, trial=True)
+    if name in known:
+        evacuate_node(context, name, force)
+        edit(context.backend, partial(remove_node, name=name), force)
+    if on_corosync:
+        rollout = Rollout(context.backend.client())
+        rollout.remove(name)
+        warn_offline_nodes(context, rollout.off)
+    else:
+        change_files(context, RemoveNode(name))
+    leave_cluster(NodeDirectories.from_environment())
+    context.info(f"{name} has left the cluster")
+
+
+def evacuate_node(context: ProcedureContext, name: str, force: bool) -> None:
+    """Put a node in standby and wait for its resources to move.
+
+    If a resource remains and `force` is not set, end the standby and raise ProcedureError.
+    """
+    change_attribute(context.backend, name, "standby", "on", "reboot")
+    try:
+        settle(context)
+        left = running_on(read_cib(context.backend), name)
+        if left and not force:
+            raise ProcedureError(
+                f"cannot move {', '.join(left)} to another node: use -F to stop these resources instead"
+            )
+    except BaseException:
+        change_attribute(context.backend, name, "standby", None, "reboot")
+        raise
+
+
+def change_files(context: ProcedureContext, change: FileChange) -> None:
+    """Apply a change to the configuration files of all members and reload them. Raise BackendError on failure."""
+    try:
+        context.backend.client().change_files(change)
+    except ClientError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
