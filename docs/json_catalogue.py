@@ -27,6 +27,7 @@ from crmsh.levels.setup import console_service, remote_administration, unattende
 from crmsh.levels.stack import corosync, corosync_link, timing_documents
 from crmsh.shell import history_filters, history_incidents, history_log, history_transition
 from crmsh.tools.crm_resource_operations import OperationHistory
+from host.access.remote_users import NewToken
 from host.rolling_restart.control import Progress
 from host.setup.machine_state import MachineSetup, SetupResult
 from manage.actions.fence_device_checks import FencingTest
@@ -49,7 +50,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
     ("explain, configure explain, history explain", ExplainedPlacement, ""),
     ("console", console_service.ConsoleAddresses, "`enable`, `open`, `status`"),
     ("console", console_service.ApiTokens, "`token`"),
-    ("console", console_service.NewToken, "`token USER`"),
+    ("console", NewToken, "`token USER`"),
     ("alert test", alert.AlertDeliveries, ""),
     ("cib archives", cib.Archives, ""),
     ("cib divergences", cib.ConflictingCopies, ""),

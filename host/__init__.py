@@ -5,6 +5,7 @@
 | `install` | installs files, systemd units and commands, also alongside Pacemaker or crmsh |
 | `joining` | checks machines and adds them to a cluster |
 | `setup` | creates a cluster, and adds and removes nodes |
+| `access` | sets up remote administration and the web console |
 | `adoption` | migrates a running node from Pacemaker or Heartbeat, and back |
 | `backups` | backs up a cluster to one file and restores it on new machines |
 | `corosync` | configures and controls Corosync |

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from crmsh.levels.setup import console_service
+from host.access import web_console
 from host.joining import firewalld
 from host.joining.messages import Finding, Member
 from host.joining.token import JoinToken
@@ -53,10 +53,10 @@ def test_a_geo_site_is_set_up_on_all_nodes_or_on_none(nodes, monkeypatch, proble
 
 @pytest.mark.parametrize("can_copy", [True, False])
 def test_another_console_starts_only_after_it_has_the_users(nodes, monkeypatch, can_copy):
-    monkeypatch.setattr(console_service, "Path", lambda _: nodes.root)
-    monkeypatch.setattr(console_service, "prepare_console", lambda: None)
-    monkeypatch.setattr(console_service, "_when_ready", lambda: console_service.RunningConsole(["https://n1"], ""))
-    monkeypatch.setattr(console_service, "CONSOLE_OPTIONS", nodes.root / "options")
+    monkeypatch.setattr(web_console.systemd_unit, "SYSTEMD", nodes.root)
+    monkeypatch.setattr(web_console, "prepare_console", lambda: None)
+    monkeypatch.setattr(web_console, "_when_ready", lambda: web_console.RunningConsole(["https://n1"], ""))
+    monkeypatch.setattr(web_console, "CONSOLE_OPTIONS", nodes.root / "options")
     nodes.on("^crm console enable", "https://n2")
     if not can_copy:
         nodes.on("^write-file ", (1, "No space left on device"))

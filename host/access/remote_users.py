@@ -1,0 +1,224 @@
+"""Manages the remote administration port, and this node's users with their passwords, certificates and API tokens."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import secrets
+import shlex
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+
+from cib.access.acls import Subject, acls_apply
+from cib.requests import Request
+from crmd.remote_access.credential_files import CA, CA_KEY, OWN_CA, SERVER, SESSIONS, USERS
+from crmd.remote_access.users import (
+    SALT_BYTES,
+    RemoteUsers,
+    StoredToken,
+    read_users,
+    with_certificate,
+    with_password,
+    with_token,
+    without_token,
+    without_user,
+)
+from ipc.files.atomic_write import read_whole
+from ipc.files.node_directories import NodeDirectories
+from ipc.files.permissions import confine, make_directory
+from ipc.size_limits import SMALL_FILE_BYTES_MAX
+from manage.actions.procedure import ProcedureContext, ProcedureError
+from manage.actions.run_on_nodes import put_file
+from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
+from manage.cib_backend import BackendError
+from manage.common.atomic_files import write_atomically
+from manage.common.crm_syntax_errors import did_you_mean
+
+COPY_TIMEOUT_S = 60.0
+_COPY = "run 'crm cluster remote copy' to update the other nodes"
+TOKEN_PREFIX = "pk_"
+"""Makes a token recognisable to people and to secret scanners."""
+TOKEN_ID_LENGTH = 8
+"""The number of digest characters that form a token's id."""
+_DAY_S = 86_400
+
+
+class NewToken(msgspec.Struct, frozen=True):
+    """An API token that was just created."""
+
+    id: str
+    token: str
+    """The secret. It cannot be shown again."""
+    expires: int
+    """In seconds since the epoch."""
+
+
+def open_port(context: ProcedureContext, port: int) -> None:
+    """Open the remote administration port, creating the certificates if necessary."""
+    directory = _directory()
+    made = not (directory / SERVER).exists()
+    if made:
+        ca, key = _read(directory / CA), _read(directory / CA_KEY)
+        if not (ca and key):  # the web console may have created them already
+            ca, key = make_ca(OWN_CA)
+            _write(directory / CA_KEY, key)
+            _write(directory / CA, ca, 0o644)
+        _write(directory / SERVER, issue(ca, key, "cluster node", server=True))
+    if not (directory / USERS).exists():
+        _write(directory / USERS, b"")
+    set_port(context, port)
+    context.info(f"remote clients can now connect to port {port}; they need a copy of {directory / CA}")
+    if made:
+        context.info(f"the certificates in {directory} are on this node only; {_COPY}")
+
+
+def set_port(context: ProcedureContext, port: int) -> None:
+    """Set the port on all nodes. 0 closes it."""
+    change = Request("modify", xml=f'<cib remote-tls-port="{port}"/>'.encode())
+    context.backend.apply([change], context.force)
+
+
+def set_password(context: ProcedureContext, user: str, secret: str) -> None:
+    """Create a user or change the user's password."""
+    _save_users(context, with_password(users_text(), user, secret, os.urandom(SALT_BYTES)))
+    note_missing_acl(context, user)
+
+
+def issue_certificate(context: ProcedureContext, user: str, target: Path) -> None:
+    """Issue a client certificate for a user, and write it with its private key to `target`."""
+    directory = _directory()
+    if target.exists() and not context.force:
+        raise ProcedureError(f"{target} exists: remove it, or use --force to replace it")
+    try:
+        pem = issue(_read(directory / CA), _read(directory / CA_KEY), user, server=False)
+    except InvalidCertificate as error:
+        text = (
+            f"cannot sign with {directory / CA_KEY} ({error}): run 'crm cluster remote enable' to create a "
+            "CA, or use 'crm cluster remote trust' for a certificate from another CA"
+        )
+        raise ProcedureError(text) from None
+    _write(target, pem)
+    _save_users(context, with_certificate(users_text(), user, fingerprint(pem)))
+    context.info(f"{target} contains the private key: give it only to {user}, who must set CIB_cert_file to its path")
+    note_missing_acl(context, user)
+
+
+def trust_certificate(context: ProcedureContext, user: str, path: Path) -> None:
+    """Allow a user to log in with the certificate in a file."""
+    try:
+        known = fingerprint(_read(path))
+    except InvalidCertificate as error:
+        raise ProcedureError(f"{path} is not a certificate: {error}") from None
+    _save_users(context, with_certificate(users_text(), user, known))
+    note_missing_acl(context, user)
+
+
+def delete_users(context: ProcedureContext, names: Sequence[str]) -> None:
+    """Delete all the named users, or none if a name is unknown."""
+    text = users_text()
+    known = read_users(text).names()
+    for name in names:
+        if name not in known:
+            raise ProcedureError(f"there is no remote user '{name}'{did_you_mean(name, known)}")
+        text = without_user(text, name)
+    _save_users(context, text)
+
+
+def create_token(context: ProcedureContext, user: str, days: int, *, read_only: bool) -> NewToken:
+    """Create an API token for an existing user. Only its digest is stored."""
+    text = users_text()
+    users = read_users(text)
+    if user not in users.names():
+        text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
+        raise ProcedureError(text, (f"to create the user, run 'crm cluster remote password {shlex.quote(user)}'",))
+    secret, now = TOKEN_PREFIX + secrets.token_urlsafe(32), int(time.time())
+    made = StoredToken(user, now, now + days * _DAY_S, read_only)
+    digest = hashlib.sha256(secret.encode()).hexdigest()
+    _save_users(context, with_token(text, digest, made))
+    return NewToken(digest[:TOKEN_ID_LENGTH], secret, made.ends)
+
+
+def revoke_token(context: ProcedureContext, name: str) -> None:
+    """Delete the API token whose ID begins with `name`."""
+    text = users_text()
+    _save_users(context, without_token(text, _find_token(read_users(text), name)))
+
+
+def _find_token(users: RemoteUsers, name: str) -> str:
+    """Return the stored hash of an API token, given a prefix `name` of that hash.
+
+    Raise ProcedureError unless exactly one token matches.
+    """
+    found = [digest for digest in users.tokens if digest.startswith(name.lower())]
+    if len(found) != 1:
+        what = "more than one token begins" if found else "no token begins"
+        raise ProcedureError(f"{what} with '{name}': run 'crm console token' to list the tokens")
+    return found[0]
+
+
+def copy_to(others: Sequence[str]) -> dict[str, str]:
+    """Copy the certificates and users to other nodes. Return each node's error message, which is empty on success.
+
+    The files contain private keys, so they are sent over the cluster's own links only if those are encrypted.
+    Otherwise, as with classic authkeys, SSH is used.
+    """
+    directory = _directory()
+    if not (directory / CA).exists():
+        raise ProcedureError(f"there is nothing to copy in {directory}: run 'crm cluster remote enable' first")
+    refused: dict[str, str] = {}
+    # Copy the users file last, because it takes effect immediately.
+    for path in (directory / name for name in (CA_KEY, CA, SERVER, SESSIONS, USERS)):
+        if path.exists():
+            wanted = [node for node in others if node not in refused]
+            done = put_file(wanted, str(path), _read(path), path.stat().st_mode & 0o777, COPY_TIMEOUT_S)
+            refused |= {ran.node: ran.err.strip() or f"exit code {ran.code}" for ran in done if ran.code}
+    source, target = shlex.quote(str(directory)), shlex.quote(str(directory.parent))
+    advice = f"to copy the files manually, run: scp -rp {source}"
+    return {node: f"{refused[node]}; {advice} root@{node}:{target}/" if node in refused else "" for node in others}
+
+
+def users_text() -> str:
+    """Return the contents of the users file, or "" if it does not exist. Raise ProcedureError if it is unreadable."""
+    return _read(_directory() / USERS).decode(errors="replace")
+
+
+def note_missing_acl(context: ProcedureContext, user: str) -> None:
+    """Report if no ACL restricts the user."""
+    try:
+        document = context.backend.parsed()
+    except BackendError:
+        return  # users can be added while the cluster is stopped
+    if not acls_apply(document, Subject(user)):
+        context.info(f"no ACL applies to {user}, who can therefore read and change everything")
+
+
+def _save_users(context: ProcedureContext, text: str) -> None:
+    """Overwrite this node's file of remote administration users with `text`."""
+    _write(_directory() / USERS, text.encode())
+    context.info(f"the change applies only to this node; {_COPY}")
+
+
+def _directory() -> Path:
+    return NodeDirectories.from_environment().remote
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return read_whole(path, SMALL_FILE_BYTES_MAX)
+    except FileNotFoundError:
+        return b""
+    except OSError as error:
+        raise ProcedureError(f"cannot read {path}: {error.strerror}") from None
+
+
+def _write(path: Path, data: bytes, mode: int = 0o600) -> None:
+    try:
+        # Anyone who can write to this directory can add users.
+        make_directory(path.parent, 0o755)
+        confine(path.parent, 0o755)
+    except OSError as error:
+        raise ProcedureError(f"cannot create {path.parent}: {error.strerror}") from None
+    write_atomically(path, data, mode)
