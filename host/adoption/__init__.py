@@ -1,5 +1,6 @@
 """Migrates a running cluster from Pacemaker or Heartbeat one node at a time, and rolls the migration back.
 
+- `pacemaker_procedure`, `heartbeat_procedure`, `migration_summary`: the complete migration and rollback of a node
 - `from_pacemaker`, `from_heartbeat`: the migration and rollback steps
 - `pacemaker_control`, `heartbeat_control`: control of the local Pacemaker or Heartbeat
 - `preflight`: the preflight checks

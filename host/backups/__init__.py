@@ -1,5 +1,6 @@
 """Saves a cluster's configuration in one file, and restores it on new machines.
 
+- `procedures`: the complete backup and restore
 - `archive`: the backup file format
 - `required_files`: the system files that a configuration depends on
 - `corosync_files`: Corosync's files

@@ -6,19 +6,17 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from cib.configuration import fenceable_nodes, voteless_nodes
+from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.json_documents import Names, Value
 from ipc.lazy_import import on_demand
-from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal, remove_node_everywhere
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
     Lifetime,
-    add_node,
     change_attribute,
     delete_attribute,
     end_standby,
@@ -32,7 +30,9 @@ from manage.status.queries import node_is_online
 
 if TYPE_CHECKING:
     from crmsh.shell import value_completion
+    from manage.actions import voting_nodes
 else:
+    voting_nodes = on_demand("manage.actions.voting_nodes")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
@@ -241,62 +241,15 @@ def clearstate(session: ShellSession, arguments: list[str]) -> None:
 
 def add(session: ShellSession, arguments: list[str]) -> None:
     """Add a node to the cluster configuration, which gives it a quorum vote."""
-    _check_new(session, arguments)
-
-    of_ring = dict(session.backend.client().state().node_ids) if session.backend.live else {}
-
-    def change(copy: WorkingCopy) -> None:
-        for name in arguments:
-            add_node(copy, name, str(of_ring.get(name, "")))
-
-    edit(session.backend, change, session.force)
+    voting_nodes.add_nodes(session, arguments)
     session.info(f"{', '.join(arguments)}: added to the node list, with a vote")
-
-
-def _check_new(session: ShellSession, names: list[str]) -> None:
-    """Refuse to add nodes that have not joined the cluster yet, unless forced.
-
-    A configured node that is absent raises the quorum threshold, and is considered lost and fenced.
-    """
-    if not session.backend.live:
-        return
-    members = session.backend.client().state().members
-    voteless = voteless_nodes(session.backend.parsed())  # these are rejected later, even when forced
-    absent = ", ".join(name for name in names if name not in members and name not in voteless)
-    if not absent:
-        return
-    text = (
-        f"{absent} is not in the cluster yet: start heartbeat there first, with the same authkeys file "
-        "and with all nodes listed in ha.cf. The node joins without a quorum vote. Then run 'crm node "
-        "add' to give it one"
-    )
-    risk = (
-        "If added now, the node is considered lost: it is fenced if fencing is enabled, and configuration "
-        "changes may need --force"
-    )
-    if not session.force:
-        raise CommandError(text, (f"{risk} (--force adds it anyway)",))
-    session.warning(f"{text}. {risk}")
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
     """Remove offline nodes from the CIB."""
     words = [word for word in arguments if word not in ("-f", "--force", "force")]
     for name in words:
-        copy, is_forced = read_copy(session.backend), session.force or words != arguments
-        if name in voteless_nodes(copy.document) and name not in copy.member_names() and not is_forced:
-            raise CommandError(
-                f"node '{name}' is defined by a resource: stop and delete that resource first, or use --force"
-            )
-        if node_is_online(copy.cib, name) and not is_forced:
-            raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
-        if not is_forced:
-            check_node_is_down(session.backend, name)
-        elif released := confirm_forced_removal(session.backend, name):
-            session.warning(f"{name} is now considered powered off, so {', '.join(released)} may start elsewhere")
-        remove_node_everywhere(session.backend, name, session.force)
-        if session.backend.live and name in copy.member_names() and node_is_online(copy.cib, name):
-            session.info(f"{name} is still running: to stop a node and remove it permanently, use 'crm cluster remove'")
+        voting_nodes.delete_node(session, name, is_forced=session.force or words != arguments)
 
 
 def server(session: ShellSession, arguments: list[str]) -> None:

@@ -74,7 +74,8 @@ def _create_token(session: ShellSession, user: str, days: int, *, looks_only: bo
     made = remote_users.create_token(session, user, days, read_only=looks_only)
     session.report(made, made.token)
     session.info(
-        f"this token is shown only once and expires on {_day(made.expires)}; send it as 'Authorization: Bearer {TOKEN_PREFIX}…'"
+        f"this token is shown only once and expires on {_day(made.expires)}; "
+        f"send it as 'Authorization: Bearer {TOKEN_PREFIX}…'"
     )
     if not looks_only:
         note_missing_acl(session, user)
@@ -126,10 +127,15 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
     if "--at" in options and "--behind" not in options:
         raise CommandError("--at requires --behind ADDRESS, the address of the reverse proxy")
     service_options = _service_options(ports, options)
-    _print_status(session, web_console.enable(service_options))
-    session.info("to log in as root, run 'crm console open'; to add a user, run 'crm cluster remote password USER'")
+    print_enabled(session, web_console.enable(service_options))
     if on_all:
         enable_others(session, [word for word in arguments if word != "--all"])
+
+
+def print_enabled(session: ShellSession, console: RunningConsole) -> None:
+    """Print the URLs of a console that was just started, and how to log in."""
+    _print_status(session, console)
+    session.info("to log in as root, run 'crm console open'; to add a user, run 'crm cluster remote password USER'")
 
 
 def disable(session: ShellSession, arguments: list[str]) -> None:

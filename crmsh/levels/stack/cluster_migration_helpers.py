@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import TypeVar
 
 from crmsh.levels.framework.command_framework import CommandError
-from host.joining.messages import Finding
 from manage.common.tool_error import Failure
 
 Result = TypeVar("Result")
@@ -18,12 +17,3 @@ def run_step(step: Callable[[], Result]) -> Result:
         return step()
     except Failure as failure:
         raise CommandError(failure.text, failure.details, failure.rc) from None
-
-
-def refuse(findings: Iterable[Finding]) -> None:
-    """Raise CommandError if there are any findings that block a migration."""
-    lines = tuple(f"  {each.text}: {each.remedy}" for each in findings)
-    if lines:
-        raise CommandError(
-            "this cluster cannot be migrated while its resources are running; nothing was changed", lines
-        )

@@ -13,7 +13,7 @@ from tests.manual import block
 
 NEEDED = ("libexec/heartbeat/heartbeat", "sbin/nginx", "bin/pg_lsclusters")
 MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
-WATCHES = ("host/adoption/", "crmsh/levels/stack/cluster_adopt_heartbeat.py", "docs/user/from-heartbeat.md")
+WATCHES = ("host/adoption/", "crmsh/levels/stack/cluster_adopt.py", "docs/user/from-heartbeat.md")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),

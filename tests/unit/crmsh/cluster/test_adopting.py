@@ -14,7 +14,6 @@ from cib.requests import Request
 from cib.status import set_transient_attribute
 from cib.values.other_manager_attribute import OTHER_MANAGER, from_text
 from crmsh.levels.framework.confirmations import require_live_cib
-from crmsh.levels.stack.cluster_adopt import _print_migration_summary
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
@@ -22,6 +21,7 @@ from host.adoption import cib_secrets, from_pacemaker, systemd_settings, ticket_
 from host.adoption.config_conversion import our_authkeys, our_cib, our_ha_cf
 from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.from_pacemaker import configuration_for_pacemaker
+from host.adoption.pacemaker_procedure import summarize
 from host.adoption.preflight import Sbd, objections
 from host.joining.config_file_transfer import FROM_PACEMAKER
 from host.joining.messages import File, Interface
@@ -325,7 +325,7 @@ def test_preview_names_every_variable_and_ineffective_property(unit_files):
     (unit_files / "pacemaker.service.d/own.conf").write_text(
         f'[Service]\nEnvironment=PCMK_panic_action=crash "PCMK_stderr=a b"\nEnvironmentFile={unit_files}/more\n'
     )
-    document, lines = theirs(), []
+    document = theirs()
     properties = ("load-threshold", "crmd-integration-timeout", "no-such-property")
     nightly = (
         b'<cluster_property_set id="nightly"><rule id="r" score="0"><date_expression id="e" operation="gt" '
@@ -335,7 +335,8 @@ def test_preview_names_every_variable_and_ineffective_property(unit_files):
     apply_requests(document, [*requests, Request("create", "crm_config", xml=nightly)])
     settings = systemd_settings.read_pacemaker_settings(document)
     cluster = from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "conf"), b"key", document, settings=settings)
-    _print_migration_summary(SimpleNamespace(out=lines.append, warning=lines.append), cluster)
+    summary = summarize(cluster)
+    lines = [*summary.migrated, *summary.warnings, *summary.differences]
     assert "node options: PCMK_panic_action=off" in lines
     variables = ("default:2: PCMK_new is", "PCMK_debug has no", "HA_fail_fast is", "PCMK_blackbox is", "PCMK_stderr is")
     for text in (*variables, *properties, "with a rule", "fencing-reaction defaults to panic"):

@@ -16,13 +16,12 @@ from msgspec.structs import replace
 from cib.document import Document
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
-from crmsh.levels.operation import cluster_backup
 from crmsh.levels.root import LEVEL
 from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, creation, restoring, running_node_detection
+from host.backups import archive, creation, procedures, restoring, running_node_detection
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
 from host.backups.restore_plan import plan_restore
 from host.corosync.node_list import new_conf, with_node
@@ -286,7 +285,7 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
         monkeypatch.setenv(name, value)
     take = creation.create_backup
     monkeypatch.setattr(creation, "create_backup", lambda document, places: take(document, places, old))
-    monkeypatch.setattr(cluster_backup, "other_software", lambda **_: ())
+    monkeypatch.setattr(procedures, "other_software", lambda **_: ())
 
     def entered(line: str) -> tuple[bool, str]:
         said = io.StringIO()
@@ -335,7 +334,7 @@ def test_restore_is_refused_while_a_node_of_the_same_name_is_running(
     saved = with_ha_cf(f"keepalive 20ms\nudpport {port}\nucast lo 127.0.0.1\nnode {HERE} n2\n")
     creation.write(saved, tmp_path / "file")
     loopback = machine(interface=Interface("lo", "127.0.0.1", 8, 1500))
-    monkeypatch.setattr(cluster_backup, "this_machine", lambda: loopback)
+    monkeypatch.setattr(procedures, "this_machine", lambda: loopback)
     namesake = Member(HERE, 1)
     beat = msgspec.msgpack.encode(Heartbeat(namesake, 1, "active", None, 0, 0, 0, (), True, "up"))
     datagram = DatagramSealer(plan_restore(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)

@@ -2,8 +2,8 @@
 
 import pytest
 
-from crmsh.levels.operation import cluster_check
 from heartbeat.file_changes import LinkNow, NodeSnapshot
+from host.health import setup_checks
 from manage.status.health_finding import UNSEEN, WRONG
 
 
@@ -11,7 +11,7 @@ from manage.status.health_finding import UNSEEN, WRONG
     ("reported", "levels"), [(("10.0.0.2", "192.0.2.2"), []), (("10.0.0.2", "192.0.2.7"), [WRONG]), ((), [UNSEEN])]
 )
 def test_name_may_resolve_to_an_address_outside_the_cluster_links(monkeypatch, reported, levels):
-    monkeypatch.setattr(cluster_check, "addresses_of", lambda _: ("192.0.2.2",))
-    monkeypatch.setattr(cluster_check, "addresses_by_node", lambda _, nodes: dict.fromkeys(nodes, reported))
+    monkeypatch.setattr(setup_checks, "addresses_of", lambda _: ("192.0.2.2",))
+    monkeypatch.setattr(setup_checks, "addresses_by_node", lambda _, nodes: dict.fromkeys(nodes, reported))
     peer = NodeSnapshot("1", 0, (), (LinkNow("ucast eth1", "10.0.0.2", (), ()),))
-    assert [line.level for line in cluster_check.wrong_names(None, "n1", {"n2": peer})] == levels
+    assert [line.level for line in setup_checks.wrong_names(None, "n1", {"n2": peer})] == levels

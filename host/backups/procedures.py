@@ -1,0 +1,175 @@
+"""Backs a cluster up and restores a node, with the checks that precede both. With `is_trial`, only the checks run."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from cib.configuration import cluster_options
+from cib.document import Document
+from host.access import web_console
+from host.access.web_console import RunningConsole
+from host.backups import creation, restoring, running_node_detection
+from host.backups.archive import BackupOrigin
+from host.backups.restore_plan import RestorePlan, plan_restore
+from host.joining import corosync_join
+from host.joining.bootstrap import RUNS_S_MAX
+from host.joining.config_file_transfer import JoinFiles
+from host.joining.host_facts import other_software, this_machine
+from host.joining.machine_setup import has_cluster
+from host.joining.messages import Finding
+from host.joining.setup_steps import finish, refuse_findings, refuse_running, roll_back_interrupted_join
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
+from manage.cib_backend import BackendError
+from manage.common.tool_error import Failure
+
+_POLL_S = 0.2
+
+
+def back_up(context: ProcedureContext, path: Path, *, is_trial: bool) -> list[str]:
+    """Write everything needed to rebuild the cluster to one archive. Return the paths of the files in it."""
+    directories = NodeDirectories.from_environment()
+    document = _newest_document(context, directories)
+    taken = creation.create_backup(document, directories)
+    refuse_findings(
+        context, list(creation.missing_secrets(document, taken)), "the backup would be incomplete; nothing was written"
+    )
+    tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
+    paths = [str(tops[file.place] / file.name) for file in taken.files]
+    if is_trial:
+        return paths
+    creation.write(taken, path, replaces_any=context.force)
+    context.info(f"{path} contains the configuration and {len(taken.files)} files, including keys and passwords")
+    context.info(
+        "store the backup on another machine, readable only by root; it does not contain application settings or data"
+    )
+    return paths
+
+
+def _newest_document(context: ProcedureContext, directories: NodeDirectories) -> Document:
+    try:
+        state = context.backend.client().state()
+    except BackendError:
+        document = creation.stored_document(directories)
+        context.warning("the cluster is not running on this node: another node may have a newer configuration")
+        return document
+    if not (state.dc and state.quorate):
+        context.warning("this node has no DC or no quorum: another node may have a newer configuration")
+    return Document.from_bytes(context.backend.read(), "the CIB")
+
+
+def restore(context: ProcedureContext, path: Path, moved: dict[str, str], *, is_trial: bool) -> RunningConsole | None:
+    """Restore and start this node. `moved` maps old addresses to new ones. Return the console if it was started."""
+    saved, here = creation.read(path), this_machine()
+    node = plan_restore(saved, here, moved, str(path))
+    made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
+    context.info(f"{path} was created on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
+    directories = NodeDirectories.from_environment()
+    entrance = JoinFiles(directories)
+    if not is_trial:
+        roll_back_interrupted_join(context, entrance)
+    refuse_running(context)
+    nothing = "nothing was restored"
+    # The Corosync package starts the daemon with a default configuration that belongs to no cluster.
+    others = other_software(but_corosync=node.ring is not None and corosync_join.foreign_conf() is None)
+    refuse_findings(
+        context,
+        [
+            *others,
+            *node.findings,
+            *restoring.missing_packages(saved.origin),
+        ],
+        nothing,
+    )
+    heard = _survivors(node, here.name)
+    if here.name in heard:
+        text = f"another machine named {here.name} is running in this cluster, so its resources would run twice"
+        raise ProcedureError(f"{nothing}: {text}", ("  power that machine off first",), exit_codes.UNSAFE)
+    refuse_findings(context, list(_at_old_addresses(node, moved)), nothing)
+    if is_trial:
+        return None
+    question = "This machine already has cluster files. Move them aside and restore the backup?"
+    if has_cluster() and not context.approves(question):
+        raise ProcedureError(
+            "this machine already has cluster files: confirm at the prompt or use -y to move them aside"
+        )
+    context.info("starting this node")
+    with clean_exit_on_signal():
+        restoring.restore(node.files, saved.origin, directories, context.info, engine=node.config.engine)
+    finish(context, entrance)
+    console = _start_console(context, saved.origin)
+    _report_next_steps(context, [name for name in node.nodes if name != here.name], heard, saved.origin)
+    return console
+
+
+def _survivors(node: RestorePlan, here: str) -> dict[str, bool]:
+    """Return the nodes that are still running, each mapped to whether it has quorum."""
+    if node.ring is None:
+        return {
+            name: beat.quorate
+            for name, beat in running_node_detection.listen_for_heartbeats(node.config, node.keys).items()
+        }
+    return running_node_detection.running_corosync_nodes(
+        node.config, {name: its for name, its in node.ring.addresses.items() if name != here}
+    )
+
+
+def _at_old_addresses(node: RestorePlan, moved: Mapping[str, str]) -> Iterator[Finding]:
+    for address in running_node_detection.reachable_addresses(
+        node.config, (old for old in moved if old not in moved.values())
+    ):
+        yield Finding(f"a node still runs at the old address {address}", "power it off first")
+
+
+def _start_console(context: ProcedureContext, origin: BackupOrigin) -> RunningConsole | None:
+    try:
+        if origin.has_console:
+            return web_console.enable()
+    except Failure as error:
+        context.warning(
+            f"the web console was enabled on {origin.node}, but cannot be started on this node: {error.text}"
+        )
+    return None
+
+
+def _report_next_steps(
+    context: ProcedureContext, others: list[str], heard: Mapping[str, bool], origin: BackupOrigin
+) -> None:
+    missing = [name for name in others if name not in heard]
+    running = [name for name, quorate in heard.items() if quorate]
+    if running or not missing:
+        _wait_for_dc(context)
+    if running:
+        context.info(f"this node has joined {', '.join(running)} and uses the running cluster's configuration")
+        if not cluster_options(Document.from_bytes(context.backend.read(), "the CIB")).maintenance_mode:
+            return
+    if missing:
+        context.info(f"run the same command on {', '.join(missing)}")
+    if origin.tickets:
+        context.warning(
+            f"tickets were not restored, because another site may hold them by now: {', '.join(origin.tickets)}"
+        )
+    context.info("the cluster is in maintenance mode: no resource is started and no node is fenced")
+    context.info(
+        "when all nodes and application data are restored and the old machines are powered off, run: crm "
+        "maintenance off"
+    )
+
+
+def _wait_for_dc(context: ProcedureContext) -> None:
+    """Wait for a DC and quorum, so that the next command in a script finds a working cluster."""
+    until = time.monotonic() + RUNS_S_MAX
+    while time.monotonic() < until:
+        try:
+            state = context.backend.client().state()
+            if state.dc and state.quorate:
+                return
+        except BackendError:
+            pass  # the controller is starting
+        time.sleep(_POLL_S)
+    raise ProcedureError(
+        f"this node is restored, but has no DC after {RUNS_S_MAX:.0f} s: run 'heartbeat status' for the reason"
+    )
