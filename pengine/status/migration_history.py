@@ -250,6 +250,14 @@ def is_lost(cluster: Cluster, node: Node) -> bool:
     return node.unclean and not (cluster.state.as_run and node.kind == "remote" and not node.seen)
 
 
+def is_fenced_target(cluster: Cluster, resource: Resource, target: Node) -> bool:
+    """Return whether a migration's target is cleanly down, and fencing has erased the resource's history there."""
+    is_down = target.is_known_down if target.is_remote_kind else not target.online
+    return (
+        cluster.state.as_run and is_down and not target.unclean and not _entries(cluster, resource, target.name_lower)
+    )
+
+
 def _is_up(cluster: Cluster, node: Node) -> bool:
     """Return whether a live migration's source or target node is up.
 

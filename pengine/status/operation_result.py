@@ -26,6 +26,7 @@ from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.status.digest_check import MATCH, UNKNOWN_DIGEST, compare_digests, has_floating_address
 from pengine.status.failcounts import clear_failcount, expected_rc, failcount
 from pengine.status.migration_history import (
+    is_fenced_target,
     is_lost,
     read_failed_migrate_from,
     read_failed_migrate_to,
@@ -284,7 +285,7 @@ class OperationReader:
             resource.found.orig_role = PROMOTED
         elif entry.task == "migrate_to" and is_lost(self.cluster, self.node):
             target = self.cluster.node_by_name.get((entry.migrate_target or "").lower())
-            if target is not None:
+            if target is not None and not is_fenced_target(self.cluster, resource, target):
                 request_task(self.cluster, resource, "stop", target, False)
         if resource.found.pending_task is None and not (entry.task == "monitor" and entry.interval_ms == 0):
             resource.found.pending_task = entry.task

@@ -226,3 +226,22 @@ def test_without_fencing_an_unmanaged_guest_is_not_probed_while_it_may_still_arr
     options = "option stonith-enabled=false\noption maintenance-mode=true"
     target = f"monitor 7 migrate_source=n1 migrate_target=n2\n{options}"
     assert on_target(quorum="no", state=state, last="start", target=target) == planned
+
+
+@pytest.mark.parametrize(
+    ("state", "history", "fenced"),
+    [("offline", "", {"n1"}), ("lost", "", {"n1", "n2"}), ("offline", TARGETS["announced"], {"n1", "n2"})],
+)
+def test_a_fenced_target_is_not_fenced_again_when_the_source_is_lost(state, history, fenced):
+    root = read(f"""
+node n1 lost
+node n2 {state}
+node n3
+primitive power stonith:fence_sim
+primitive vm ocf:heartbeat:VirtualDomain meta allow-migrate=true
+history n1 vm start 0
+history n1 vm migrate_to 193 op-status=-1 id=vm_migrate_to_0 migrate_source=n1 migrate_target=n2
+{history}
+""").root
+    graph = schedule(unpack_element(root, as_run=True), NOW).graph
+    assert {each.actions[0].node_name for each in graph.synapses if each.actions[0].task == "stonith"} == fenced
