@@ -22,14 +22,17 @@ else:
     node_addresses = on_demand("manage.configuration.node_addresses", preload=False)
 
 
-def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool) -> list[Report]:
+def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool, as_live: bool = False) -> list[Report]:
     """Check the resource definitions and return the problems found.
 
     Only changed resources are checked unless `whole` is set. If `backend` is None, the configuration is treated as a
-    CIB file.
+    CIB file. With `as_live`, a file gets the errors that a cluster would report, except for missing agents.
     """
     if backend is None or not backend.live:
-        return check_for_file(copy, whole=whole)
+        if not as_live:
+            return check_for_file(copy, whole=whole)
+        reports = check_agents(copy, None, whole=whole) + check_remote_ordering(copy)
+        return [as_warnings([each])[0] if each.code == "agent.missing" else each for each in reports]
     client = backend.client()
     reports = check_for_cluster(copy, client, lambda: node_addresses.known_to_cluster(client), whole=whole)
     return reports + check_images(copy.cib, None if whole else copy.base)
