@@ -84,6 +84,18 @@ class FencingTest(Struct, frozen=True):
         ]
 
     @property
+    def unverified(self) -> list[str]:
+        """Warnings about everything that the test could not verify."""
+        results = [f"no device was tested from {member}: {reason}" for member, reason in self.unasked.items()]
+        if len(self.answers) == 1:
+            (member,) = self.answers
+            results.append(
+                f"cannot verify that {member} can be fenced: it was the only node that ran the test, and a node "
+                "does not fence itself"
+            )
+        return results + [f"{device} is stopped, so it is not used for fencing" for device in self.stopped]
+
+    @property
     def is_good(self) -> bool:
         """Whether every node can be fenced and all configured devices and watchdogs passed."""
         unarmed = any(each.ok is False for each in self.watchdogs.values())
