@@ -12,14 +12,12 @@ from collections.abc import Callable, Iterator, Sequence
 from msgspec.structs import replace
 
 from cib import operations
-from cib.catalogue.supported_resource_classes import is_of_pacekeeper
-from cib.configuration import node_id, nodes, voters
+from cib.configuration import nodes, voters
 from cib.document import Document
 from cib.requests import Request
-from cib.status import set_transient_attribute
-from cib.values.attribute_names import base_name, promotion_score_name
+from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
-from crmd.running_drill_record import DrillMark, begin_standby, end_standby
+from crmd.running_drill_record import DrillMark
 from host.health.runner import examine
 from host.restarting.cluster_facts import gather as gather_facts
 from host.restarting.risks import restart_risks
@@ -28,23 +26,15 @@ from host.rolling_restart.run_state import Run
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import advise
 from manage.drill.failover_forecast import Fate, Forecaster, promotion_risk
-from manage.drill.failover_simulation import ROUNDS_MAX
 from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live.node_control import plan_rejoin
 from manage.drill.live.preflight import Readiness, node_readiness
 from manage.drill.live.runner import recent_fencing_test
 from manage.replication.redis_state_collection import check_replication
 from manage.replication.replica_sync_state import Replica, Sync
-from manage.simulation.status_updates import write_changes
 from manage.status.health_finding import WRONG
 from manage.status.model import ClusterStatus
 from manage.status.service_status import read_status_with_services
-from pengine.local_timezone import process_zone
-from pengine.scheduler import schedule
-from pengine.simulation.graph_execution import simulate
-from pengine.unpack import unpack
-
-_SIMULATED_SET = "rolling-simulated"
 
 
 def in_order(names: Sequence[str], status: ClusterStatus, replicas: Sequence[Replica], coordinator: str) -> list[str]:
@@ -139,34 +129,3 @@ def failback_risks(document: Document, run: Run, lift_bans: Sequence[Request]) -
     unscored = {each.resource for each in returned if each.promotion_score is None}
     strict = replace(run, unverified=run.unverified - unscored)
     return list(unsafe_promotions(strict, forecaster.predict_node_loss().fates))
-
-
-def predict_failback(document: Document, node: str, ready: Readiness) -> tuple[str, ...]:
-    """Return the services that would be interrupted again when the node returns from standby."""
-    if not ready.loss.fates:
-        return ()
-    supposed, now = document.copy(), int(time.time())
-    operations.perform(supposed, begin_standby(supposed, node, _SIMULATED_SET), validator=None)
-    for _ in range(ROUNDS_MAX):
-        outcome = schedule(unpack(supposed, process_zone(), as_run=is_of_pacekeeper(supposed.root)), now)
-        if not (changes := simulate(outcome.cluster, outcome.graph).changes):
-            break
-        write_changes(supposed.root, changes)
-        supposed = Document(supposed.root)
-    requests = [*end_standby(supposed, node, _SIMULATED_SET, "off"), *_swapped_scores(supposed, ready)]
-    operations.perform(supposed, requests, validator=None)
-    return tuple(each.service for each in Forecaster(supposed, Evidence(), now).predict_node_loss().fates)
-
-
-def _swapped_scores(document: Document, ready: Readiness) -> Iterator[Request]:
-    """Assume that agents exchange the promotion scores of the old and the new primary."""
-    arrivals = (each for fate in ready.loss.fates for each in fate.arrivals)
-    promoted = {(each.resource, each.node) for each in arrivals if each.task == "promote"}
-    instances = [each.instance for each in ready.replicas]
-    primaries = {each.resource: each for each in instances if each.is_promoted}
-    for new in instances:
-        if (new.resource, new.node) in promoted and (old := primaries.get(new.resource)) is not None:
-            for receiver, giver in ((old, new), (new, old)):
-                name, score = promotion_score_name(new.resource), str(giver.promotion_score or 0)
-                for place in dict.fromkeys((receiver.node, receiver.host)):
-                    yield set_transient_attribute(node_id(document, place), name, score)

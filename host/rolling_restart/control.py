@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from crmd.client import ClientError
 from host.rolling_restart import checks, run_state, service
+from host.rolling_restart.prediction import NodePlan, predict
 from host.rolling_restart.run_state import Event, Run
 from host.rolling_restart.steps import OUT_OF_SERVICE
 from ipc import exit_codes
@@ -34,17 +35,6 @@ _FORCE = advise(
     "Check the replication yourself, then repeat the command with --force",
     risk="Promoting an instance that is not in sync loses data.",
 )
-
-
-class NodePlan(Struct, frozen=True):
-    """The predicted effect of restarting one node, given the current placement."""
-
-    node: str
-    moves: dict[str, tuple[str, ...]]
-    """The services that are interrupted, and the nodes that run them afterwards."""
-    failback: tuple[str, ...]
-    """The services that are interrupted again when the node returns."""
-    stays_in_standby: bool
 
 
 class Progress(Struct, frozen=True):
@@ -90,15 +80,8 @@ def plan(
         reasons = tuple(f"  {each}" for each in dict.fromkeys(objections))
         raise Failure(exit_codes.ERROR, f"cannot start the rolling {run.verb}:", reasons)
     run.unverified = frozenset(unknown)
-    nodes = tuple(
-        NodePlan(
-            name,
-            {each.service: each.after for each in ready.loss.fates},
-            checks.predict_failback(document, name, ready),
-            checks.standby_to_restore(document, name) is None,
-        )
-        for name, ready in zip(run.pending, results, strict=True)
-    )
+    nodes = predict(document, run, int(time.time()))
+    run.pending = [each.node for each in nodes]
     warnings = [text for each in results for text in each.remarks]
     warnings += (
         f"the pgsql agent will not restart {each.resource} on {each.place} until that former primary is rebuilt. "

@@ -13,7 +13,8 @@ from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, w
 from crmsh.levels.operation.cluster_drill_live import is_root_on_node
 from host.joining.machine_setup import reject_on_remote_node
 from host.rolling_restart import control
-from host.rolling_restart.control import NodePlan, Progress
+from host.rolling_restart.control import Progress
+from host.rolling_restart.prediction import NodePlan
 from host.rolling_restart.run_state import Event, Run
 from ipc import exit_codes
 from manage.actions.rolling_restart_record import COMMAND
@@ -122,7 +123,10 @@ def _nodes(session: ShellSession, names: Sequence[str]) -> list[str]:
 def _plan_lines(run: Run, plan: Sequence[NodePlan]) -> Iterator[str]:
     yield f"Rolling {run.verb}{' with update' if run.update else ''}, one node at a time:"
     for number, each in enumerate(plan, 1):
-        effects = [f"{name} moves to {', '.join(nodes)}" for name, nodes in each.moves.items()]
+        effects = [
+            f"{name} moves to {', '.join(nodes)}" if nodes else f"{name} would stay down"
+            for name, nodes in each.moves.items()
+        ]
         effects += (f"{name} is interrupted again when {each.node} returns (failback)" for name in each.failback)
         otherwise = "stays in standby" if each.stays_in_standby else "no downtime is expected"
         yield f"  {number}. {each.node}: {'; '.join(effects) or otherwise}"
