@@ -150,3 +150,9 @@ def test_guarantee_survives_a_daemon_restart_within_one_boot(tmp_path: Path) -> 
     assert load_reset_promise(tmp_path) is None
     clear_reset_promise(tmp_path)
     assert load_reset_promise(tmp_path) is None
+
+
+def test_exactly_half_of_the_voters_is_no_majority() -> None:
+    promise, now = promised(), Milliseconds(1100)
+    assert promise.may_feed(tuple("abcde"), (), now)
+    assert not promise.may_feed(tuple("abcdef"), (), now)
