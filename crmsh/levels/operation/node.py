@@ -31,7 +31,9 @@ from manage.status.queries import node_is_online
 if TYPE_CHECKING:
     from crmsh.shell import value_completion
     from manage.actions import voting_nodes
+    from manage.status import state_owners
 else:
+    state_owners = on_demand("manage.status.state_owners")
     voting_nodes = on_demand("manage.actions.voting_nodes")
     value_completion = on_demand("crmsh.shell.value_completion")
 
@@ -145,8 +147,11 @@ def online(session: ShellSession, arguments: list[str]) -> None:
     """Take nodes out of standby."""
     names, _ = _names(session, arguments)
     for name in names:
+        warning = state_owners.online_warning(session.backend.parsed(), name)
         if not end_standby(session.backend, name):
             session.info(f"'{name}' is not in standby")
+        elif warning:
+            session.warning(warning)
 
 
 def _maintenance(session: ShellSession, arguments: list[str], value: str) -> None:

@@ -1,0 +1,62 @@
+"""Determines from node attributes which procedure owns a standby or the cluster's maintenance mode.
+
+Only that procedure knows when the state can safely end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import StrEnum
+from typing import NamedTuple
+from urllib.parse import parse_qsl
+
+from cib.values.attribute_names import DRILL, DRILL_STANDBY, ROLLING_RESTART
+from cib.values.other_manager_attribute import ENGINE, LIFE, OTHER_MANAGER, from_text
+
+AttributesByNode = Mapping[str, Mapping[str, str]]
+
+
+class Procedure(StrEnum):
+    """An unfinished procedure that leaves a mark in the CIB."""
+
+    DRILL = "drill"
+    ROLLING_RESTART = "rolling-restart"
+    STOPPED_ROLLING_RESTART = "rolling-restart-stopped"
+    STACK_SWITCH = "stack-switch"
+    ADOPTION = "adoption"
+    ADOPTION_ROLLBACK = "adoption-rollback"
+
+
+class StateOwner(NamedTuple):
+    """The procedure that has set a state and will end it."""
+
+    procedure: Procedure
+    subject: str = ""
+    """The node on which the procedure continues, or the target of a stack switch."""
+
+
+def standby_owner(node: str, attributes: AttributesByNode) -> StateOwner | None:
+    """Return the procedure that needs a node to stay in standby, or None."""
+    own = attributes.get(node, {})
+    is_marked = own.get("standby") == DRILL_STANDBY
+    if is_marked and DRILL in own:
+        return StateOwner(Procedure.DRILL)
+    for coordinator, values in attributes.items():
+        run = dict(parse_qsl(values[ROLLING_RESTART], separator=" ")) if ROLLING_RESTART in values else {}
+        # The run also updates a node that a user had put in standby.
+        if run.get("node") == node and (is_marked or run.get("phase") in ("drain", "update", "restart")):
+            is_stopped = run.get("stopped") == "1"
+            return StateOwner(
+                Procedure.STOPPED_ROLLING_RESTART if is_stopped else Procedure.ROLLING_RESTART, coordinator
+            )
+    return None
+
+
+def maintenance_owner(attributes: AttributesByNode) -> StateOwner | None:
+    """Return the unfinished migration that needs the cluster to stay in maintenance mode, or None."""
+    marks = {node: from_text(values[OTHER_MANAGER]) for node, values in attributes.items() if OTHER_MANAGER in values}
+    if engine := next((mark[ENGINE] for mark in marks.values() if ENGINE in mark), ""):
+        return StateOwner(Procedure.STACK_SWITCH, engine)
+    if any(LIFE in mark for mark in marks.values()):
+        return StateOwner(Procedure.ADOPTION_ROLLBACK)
+    return StateOwner(Procedure.ADOPTION, min(marks)) if marks else None
