@@ -55,6 +55,8 @@ MEDIUM = (
     "unit/lrmd/test_error_lines.py", "unit/manage/test_import_cman.py", "unit/manage/test_import_keepalived.py",
     "unit/manage/test_log_variants.py", "unit/ocf/test_agent.py", "unit/test_administration_pages.py",
     "unit/test_entry_points.py", "unit/test_manual_advanced_examples.py",
+    "unit/host/procedures/test_node_removal.py", "unit/host/procedures/test_rolling_restart.py",
+    "unit/host/procedures/test_setup.py", "unit/host/procedures/test_state_owners.py",
 )  # fmt: skip
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
 ALWAYS = ("lab/test_written_inputs.py",)

@@ -17,6 +17,7 @@ from manage.status.background_health_results import not_run
 from manage.status.health import findings
 from manage.status.health_finding import REMEMBERED_S, RISK, Finding
 from manage.status.model import ClusterStatus
+from manage.status.state_owners import with_owner_advice
 from pengine.working_set.cluster_model import Cluster
 
 A_FILE = not_run("the input is a CIB file, not a running cluster")
@@ -45,7 +46,7 @@ def all_findings(
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None
     option = "fencing-enabled" if has_new_name else "stonith-enabled"
-    return findings(status, reports, leftovers, why, live, names, disabled, option)
+    return with_owner_advice(findings(status, reports, leftovers, why, live, names, disabled, option), document)
 
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:

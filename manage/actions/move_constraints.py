@@ -187,6 +187,10 @@ class MoveConstraint(Struct, frozen=True):
     @property
     def remedy(self) -> Remedy:
         """The advice for removing the constraint."""
+        if self.constraint.startswith(rolling_restart_record.BAN_PREFIX):
+            instruction = "When all replicas are in sync, delete this ban of an aborted rolling restart"
+            risk = "Promoting an instance that is not in sync loses data."
+            return advise(instruction, "crm configure delete", self.constraint, risk=risk)
         return advise("Remove the constraint, which may move the resource", "crm resource clear", self.resource)
 
 

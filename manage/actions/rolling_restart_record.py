@@ -23,6 +23,7 @@ from crmd.running_drill_record import EXCLUSIVE_ID, NODE_SETS
 from manage.common.suggested_fix import Remedy, advise
 
 COMMAND = "crm cluster rolling-restart"
+BAN_PREFIX = "cli-ban-rolling-"
 _OWN_SET = re.compile(r"rolling-(\w+)", re.ASCII)
 _LOCATIONS = "/cib/configuration/constraints/rsc_location"
 
@@ -101,7 +102,7 @@ def lift_bans(ids: Iterable[str]) -> list[Request]:
 
 
 def _ban_id(key: str, resource: str = "") -> str:
-    return f"cli-ban-rolling-{key}-{resource}"
+    return f"{BAN_PREFIX}{key}-{resource}"
 
 
 def _pair_path(key: str) -> str:

@@ -6,7 +6,9 @@ Placeholders are fields of the reason, and {id} is the resource being explained.
 
 from __future__ import annotations
 
+from cib.values.state_owners import Procedure, StateOwner
 from manage.common.suggested_fix import Remedy, advise
+from manage.status.state_owners import owner_advice
 from pengine.explain.explanation_types import Reason
 
 _OBSTACLES = {
@@ -391,6 +393,8 @@ def cause(reason: Reason, identifier: str) -> str:
 
 def remedy(reason: Reason, identifier: str) -> Remedy | None:
     """Return a suggested fix for a condition that restricts where a resource can run, or None if there is no fix."""
+    if reason.kind in ("standby", "maintenance-mode") and reason.detail:
+        return owner_advice(StateOwner(Procedure(reason.detail), reason.subject))
     text = next((table[reason.kind][1] for table in (_CAUSES, _OBSTACLES) if reason.kind in table), "")
     if not text:
         return None

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from cib.configuration import nodes
 from cib.document import Document
+from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.state_owners import AttributesByNode, Procedure, StateOwner, maintenance_owner, standby_owner
 from manage.actions.rolling_restart_record import COMMAND
 from manage.common.suggested_fix import Remedy, advise
@@ -67,6 +68,8 @@ def _disturbed_owner(finding: Finding, attributes: AttributesByNode) -> StateOwn
             return standby_owner(node, attributes)
         case Remedy("crm maintenance off", ()):
             return maintenance_owner(attributes)
+        case Remedy("crm cluster start", (node,)) if OTHER_MANAGER in attributes.get(node, {}):
+            return maintenance_owner({node: attributes[node]})
         case _ if finding.code == "nodes.stopped-in-standby":
             # A rolling restart starts the node again, unless the run has stopped.
             owner = standby_owner(finding.node, attributes)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.values.attribute_names import base_name
 from cib.values.scalars import MINUS_INFINITY
+from cib.values.state_owners import standby_owner
 from cib.values.ticket_leases import BOOTH_AGENT
 from pengine.constants import ABSENT, IN_GRAPH, MULTIPLE_BLOCK, PROMOTED, ROLE_NAMES, STOPPED, UNKNOWN
 from pengine.document.cluster_state import HistoryEntry
@@ -82,7 +83,11 @@ def node_state(cluster: Cluster, node: Node) -> Reason | None:
     elif node.standby_on_fail:
         kind = "standby-on-fail"
     elif node.standby:
-        kind = "standby"
+        procedure, subject = standby_owner(node.name, {each.name: each.attributes for each in cluster.nodes}) or (
+            "",
+            "",
+        )
+        return Reason("standby", subject, detail=procedure, node=node.name)
     elif node.maintenance:
         kind = "node-maintenance"
     return Reason(kind, subject, node=node.name) if kind else None

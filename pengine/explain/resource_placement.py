@@ -7,6 +7,7 @@ See docs/design/scheduler.md.
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY, format_score
+from cib.values.state_owners import maintenance_owner
 from pengine.constants import (
     ABSENT,
     BUNDLE,
@@ -350,7 +351,8 @@ class _Explainer:
         if resource.removed:
             return [Reason("removed-kept", resource.id)]
         if options.maintenance_mode:
-            return [Reason("maintenance-mode")]
+            procedure, subject = maintenance_owner({each.name: each.attributes for each in cluster.nodes}) or ("", "")
+            return [Reason("maintenance-mode", subject, detail=procedure)]
         for node in resource.found.running_on:
             if node.maintenance:
                 return [Reason("node-maintenance", node=node.name)]
