@@ -1,4 +1,4 @@
-"""Tests for `crm cluster copy` with directories and unsuitable files."""
+"""Tests for `crm cluster copy`, `crm cluster diff` and the file writer."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from manage.actions.compare_on_nodes import compare_file, permissions_of
 from manage.actions.copy_to_nodes import BYTES_MAX, copy_path
+from manage.actions.run_on_nodes import put_file
 from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.shell import run
@@ -41,3 +43,56 @@ def test_unsuitable_source_is_rejected(tmp_path: Path, name: str, why: str) -> N
         file.truncate(BYTES_MAX + 1)
     with pytest.raises(Failure, match=why):
         copy_path([], tmp_path / name, 60)
+
+
+@pytest.fixture
+def service_file(tmp_path, monkeypatch):
+    """A service's file in a directory that the node beta lacks, and its path on beta."""
+    if os.geteuid():
+        pytest.skip("needs root")
+    source = tmp_path / "site/main/hba.conf"
+    source.parent.mkdir(parents=True)
+    source.write_text("new")
+    for path, mode in ((source.parent, 0o750), (source, 0o640)):
+        os.chown(path, 1, 54321)
+        path.chmod(mode)
+    (tmp_path / "beta").mkdir()
+    other_machines(tmp_path, tmp_path / "site", monkeypatch)
+    return source, tmp_path / "beta/site/main/hba.conf"
+
+
+@pytest.mark.parametrize("whole_directory", [False, True])
+def test_copy_sets_owners_and_follows_links(service_file, tmp_path, whole_directory):
+    source, target = service_file
+    copied = source.parent if whole_directory else source
+    assert not copy_path(["beta"], copied, 60)[0].code
+    assert (permissions_of(target), permissions_of(target.parent)) == (
+        permissions_of(source),
+        permissions_of(source.parent),
+    )
+    target.rename(tmp_path / "real")
+    target.symlink_to(tmp_path / "real")
+    os.chown(target, 0, 0)
+    (result,) = compare_file(["beta"], source, with_diff=True)
+    assert (result.state, result.permissions, result.diff) == ("differs", "root:root 0640", "")
+    source.write_text("newer")
+    assert not copy_path(["beta"], copied, 60)[0].code
+    assert (tmp_path / "real").read_text() == "newer"
+    assert compare_file(["beta"], source, with_diff=True)[0].state == "identical"
+
+
+def test_nothing_is_copied_to_a_node_without_the_owner(service_file, tmp_path):
+    (tmp_path / "bin/getent").symlink_to("/bin/false")
+    assert "there is no user" in copy_path(["beta"], service_file[0], 60)[0].err
+    assert not any((tmp_path / "beta").iterdir())
+
+
+def test_writer_keeps_permissions_and_rejects_unsuitable_targets(service_file):
+    file, link = service_file[0], service_file[0].with_name("link")
+    before = permissions_of(file)
+    link.symlink_to(file.name)
+    assert not put_file(["localhost"], str(link), b"\xff\r\n")[0].code
+    os.lchown(link, 2, 2)
+    assert "was not followed" in put_file(["localhost"], str(link), b"")[0].err
+    assert "not a regular file" in put_file(["localhost"], str(file.parent), b"")[0].err
+    assert (file.read_bytes(), permissions_of(file), set(file.parent.iterdir())) == (b"\xff\r\n", before, {file, link})
