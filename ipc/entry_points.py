@@ -28,6 +28,7 @@ HEALTH_CHECK = "crmsh.tools.health_check"
 NIGHTLY_DRILL = "crmsh.tools.nightly_drill"
 NODE_INSPECTION = "crmsh.tools.surroundings"
 REPLICATION_INSPECTION = "crmsh.tools.replication"
+SBD_INSPECTION = "crmsh.tools.sbd_inspection"
 REMOTE_INSPECTION = "crmsh.tools.remote_inspection"
 
 # Helpers of commands and systemd units

@@ -22,13 +22,13 @@ from heartbeat.messages import Engine
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.adoption import pacemaker_control, stack_config_conversion
 from host.adoption.corosync_conf import KEY_FILE_DEFAULT, Corosync, read_corosync_conf
-from host.corosync import local_corosync, service_control
+from host.corosync import local_corosync
 from host.install import pacemaker_detection, sbd_unit
-from host.joining import node_service_control
 from host.joining.config_file_transfer import FROM_PACEMAKER, HA_CF
 from host.joining.host_facts import interfaces
 from host.joining.interface_matching import offers
 from host.joining.member_admission import ask_status
+from host.restarting.node_restart import restart_local_stack
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
@@ -108,11 +108,8 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
     Raises Failure or OSError.
     """
     both = _prepared(directories)
-    with (directories.state / _LOCK).open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        _wait_for_dc(directories)
-        node_service_control.stop()
-        service_control.stop()
+
+    def install() -> None:
         _install_corosync_files(both.ring, engine, directories)
         write_atomically(directories.config / HA_CF, both.ha_cf[engine], 0o644)
         record_engine(directories.state, engine)
@@ -120,7 +117,11 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
             sbd_unit.bind_to_node(engine)
         make_directory(directories.run, 0o755)
         (directories.run / CHANGING).touch()
-        node_service_control.start()
+
+    with (directories.state / _LOCK).open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        _wait_for_dc(directories)
+        restart_local_stack(install)
 
 
 def _wait_for_dc(directories: NodeDirectories) -> None:

@@ -24,7 +24,12 @@ from host.corosync.config_rollout import refuse
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
-from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
+from manage.actions.run_on_nodes import (
+    is_local_node,
+    put_file,
+    require_success,
+    run_everywhere,
+)
 from manage.cib_backend import BackendError, FileBackend
 from manage.common.tool_error import Failure
 
@@ -42,12 +47,7 @@ corosync -v | grep -q "version '[3-9]" || { echo "knet needs Corosync 3 or later
 copy=$(mktemp); trap 'rm -f "$copy"' EXIT
 cat >"$copy"; corosync -t -c "$copy" >&2
 """
-_STAGE = f"""\
-cp -p --backup=numbered "$1" "$1{BACKUP_SUFFIX}"
-file=$(readlink -f "$1"); cp -p "$file" "$file.knet"; cat >"$file.knet"
-sync "$1{BACKUP_SUFFIX}" "$file.knet"
-"""
-_COMMIT = 'file=$(readlink -f "$1"); mv "$file.knet" "$file"; sync "${file%/*}"'
+_BACK_UP = f'cp -p --backup=numbered "$1" "$1{BACKUP_SUFFIX}"; sync "$1{BACKUP_SUFFIX}"'
 
 
 class Conversion(Struct, frozen=True):
@@ -102,9 +102,10 @@ def install(conversion: Conversion) -> None:
         if len(set(_run(nodes, 'sha256sum <"$1"', "cannot read Corosync's key", path=key).values())) > 1:
             text = f"{key} differs between the nodes: distribute one copy with 'crm cluster copy'"
             raise Failure(exit_codes.UNSAFE, text, (f"  {_UNCHANGED}",))
-    _run(conversion.pending, _REQUIRE_STOPPED + _STAGE, "cannot prepare the new file on all nodes", given=content)
+    _run(conversion.pending, _REQUIRE_STOPPED + _BACK_UP, "cannot back up corosync.conf on all nodes")
     repeat = "The nodes may use different transports. Keep Corosync stopped on all nodes until this command succeeds."
-    _run(conversion.pending, _REQUIRE_STOPPED + _COMMIT, "the conversion is incomplete", repeat)
+    written = put_file(conversion.pending, str(local_corosync.conf_path()), content)
+    require_success("the conversion is incomplete", written, repeat)
     _run(nodes, _REQUIRE_STOPPED, "the files were converted, but Corosync may have started with an old file", stop)
 
 
@@ -140,7 +141,4 @@ def _run(
 ) -> dict[str, str]:
     """Run a script that must succeed on every node, and return its output. `$1` is `path`, or else corosync.conf."""
     command = ["sh", "-ec", f'PATH="$PATH:/usr/sbin:/sbin"\n{script}', "sh", path or str(local_corosync.conf_path())]
-    results = run_on(nodes, command, _STEP_S, given)
-    if errors := [f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code]:
-        raise Failure(exit_codes.ERROR, failure, (*errors, f"  {advice}"))
-    return {ran.node: ran.out for ran in results}
+    return run_everywhere(nodes, command, failure, _STEP_S, given=given, advice=advice)

@@ -11,13 +11,8 @@ from pathlib import Path
 from cib.configuration import cluster_options, voters
 from cib.document import Document
 from crmd.client import Client, ClientError
-from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync.timeouts import read_timeouts
-from host.corosync import local_corosync
 from host.install.sbd_unit import START_S_DEFAULT, start_timeout_s
-from ipc import exit_codes
-from ipc.files.node_directories import NodeDirectories
-from ipc.system.node_name import local_node_name
+from host.sbd.timing import read_layout
 from manage.actions import sbd_delays
 from manage.actions.sbd import longest_wait
 from manage.common.suggested_fix import advise
@@ -25,24 +20,11 @@ from manage.common.tool_error import Failure
 from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.status.health_finding import RISK, UNSEEN, Finding
 from stonith.sbd import SETTINGS, START_DELAY, TIMING, disks_of, has_automatic_timing, read_settings, start_delay_of
-from stonith.timeline import Layout, Timeline, race_delay_ms
+from stonith.timeline import Timeline, race_delay_ms
 
 _FIX = ("crm cluster health", "sbd", "--fix")
 _TOLERATED_RACE_DELAYS = 3
 """Configured delays are reported if they exceed this multiple of the built-in race delay."""
-
-
-def read_layout(document: Document) -> Layout:
-    """Return the layout that this node's ha.cf or corosync.conf describes. Raises Failure."""
-    is_pair = len(voters(document)) == 2
-    if local_corosync.is_engine():
-        with local_corosync.conf_errors_as_failure():
-            timeouts = read_timeouts(local_corosync.read_root())
-        return Layout(timeouts.deadtime_ms, is_pair and not timeouts.device_ms, timeouts.device_ms)
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
-    if config is None:
-        raise Failure(exit_codes.ERROR, "cannot read the deadtime from ha.cf: run 'heartbeat check'")
-    return Layout(config.deadtime, is_pair)  # A pair with an arbiter also races while the arbiter is down.
 
 
 def about_local_delays(document: Document, node: str) -> Iterator[Finding]:

@@ -1,1 +1,1 @@
-"""Checks that run before members are restarted."""
+"""Starts, stops and restarts the cluster software, and checks whether a restart is safe."""

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from ipc import exit_codes
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
+from manage.common.tool_error import Failure
 
 _TIMEOUT_S = 60.0
 
@@ -27,3 +29,10 @@ def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -
         if written.code:
             problems[ran.node] = command_error_text(written)
     return problems
+
+
+def change_everywhere(nodes: Sequence[str], path: str, change: Callable[[str], str]) -> None:
+    """Like `change_file`, but raise Failure if the file could not be changed on a node."""
+    if problems := change_file(nodes, path, change):
+        text = f"{path} could not be updated on {', '.join(problems)}: fix the problem and repeat the command"
+        raise Failure(exit_codes.ERROR, text, tuple(f"  {node}: {problem}" for node, problem in problems.items()))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -14,12 +14,15 @@ from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
+from manage.actions.sbd_checks import about_reliability
+from manage.actions.sbd_inspection import enabled_devices, inspect_members
 from manage.actions.watchdog_fencing import relied_on, watchdog_problems
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.status.background_health_results import expire_report
+from manage.status.health_finding import WRONG
 from stonith.device import is_same_node
 from stonith.messages import DeviceAnswer
 from stonith.unfenceable_nodes import device_troubles, devices_without_targets, nodes_without_fencing
@@ -103,13 +106,17 @@ class FencingTest(Struct, frozen=True):
 
 
 def check_all_devices(
-    backend: Backend, on_progress: Callable[[str], None] = lambda member: None, *, last: bool = False
+    backend: Backend,
+    on_progress: Callable[[str], None] = lambda member: None,
+    *,
+    last: bool = False,
+    with_sbd: bool = True,
 ) -> FencingTest:
     """Test all fence devices from every member.
 
     Members take turns, because most devices allow only one session. `on_progress` is called with each member's name.
     With `last`, return the stored results of the previous test instead. Raises BackendError, or Failure if the cluster
-    has neither a fence device nor watchdog fencing.
+    has neither a fence device nor watchdog fencing. `with_sbd` also checks the sbd daemons, even with `last`.
     """
     client = backend.client()
     document = backend.parsed()
@@ -140,6 +147,8 @@ def check_all_devices(
                 answers[member] = tuple(_pass_if_fenced_since(answer, checked.checked_at, fenced) for answer in results)
     if not last:
         expire_report(client)
+    if with_sbd and answers and enabled_devices(document):
+        answers = _with_sbd_state(document, client.state().members, answers)
     names = fenceable_nodes(document)
     no_device = nodes_without_fencing(names, configured.levels, answers, configured.devices) if used else names
     watchdogs = _check_watchdogs(client, document, by_watchdog) if by_watchdog and not last else {}
@@ -148,6 +157,26 @@ def check_all_devices(
     unknown = [node for node, each in watchdogs.items() if each.ok is None and node in no_device]
     useless = devices_without_targets(names, answers)
     return FencingTest(answers, unasked, unreached, useless, stopped, min(times, default=0), watchdogs, unknown)
+
+
+def _with_sbd_state(
+    document: Document, members: Sequence[str], answers: dict[str, tuple[DeviceAnswer, ...]]
+) -> dict[str, tuple[DeviceAnswer, ...]]:
+    """Fail the answers of SBD devices that cannot fence their target. The agent only checks that a slot exists."""
+    devices, nodes = {each.id for each in enabled_devices(document)}, inspect_members(document, members)
+    defects = [each for each in about_reliability(document, nodes) if each.level == WRONG]
+
+    def checked(answer: DeviceAnswer) -> DeviceAnswer:
+        if not (answer.ok and answer.target and answer.device in devices):
+            return answer
+        for each in defects:
+            if each.resources in ((), (answer.device,)) and is_same_node(each.node or answer.target, answer.target):
+                return replace(answer, ok=False, text=each.summary)
+        problems = (each.daemon.problem for each in nodes if is_same_node(each.daemon.node, answer.target))
+        problem = next(problems, "the node is not an online member")
+        return replace(answer, text=f"{answer.text} (sbd was not checked: {problem})") if problem else answer
+
+    return {member: tuple(map(checked, results)) for member, results in answers.items()}
 
 
 def _check_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict[str, WatchdogAnswer]:
@@ -199,7 +228,7 @@ def _pass_if_fenced_since(answer: DeviceAnswer, asked_at: int, fenced: list[Fenc
 def last_test(backend: Backend) -> FencingTest | None:
     """Return the results of the latest manual or daily fencing test, or None if none are available."""
     try:
-        found = check_all_devices(backend, last=True)
+        found = check_all_devices(backend, last=True, with_sbd=False)
     except Failure:
         return None
     return found if found.answers else None

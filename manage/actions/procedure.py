@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Protocol
 
 from ipc import exit_codes
+from manage.actions import cluster_lock
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.cib_backend import Backend
 from manage.common.tool_error import Failure
@@ -53,6 +54,13 @@ def require_approval(context: ProcedureContext, question: str, refusal: str = "n
     """Raise ProcedureError with the text `refusal` unless the user answers yes."""
     if not context.approves(question):
         raise ProcedureError(f"{refusal}: confirm at the prompt, or use -y")
+
+
+def exclusive(context: ProcedureContext, purpose: str) -> AbstractContextManager[None]:
+    """Hold the cluster-wide lock during a `with` block, unless the run cannot change the cluster. Raises Failure."""
+    if not context.backend.live or context.dry_run:
+        return nullcontext()
+    return cluster_lock.locked(purpose, context.info)
 
 
 def settle(context: ProcedureContext) -> None:

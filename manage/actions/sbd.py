@@ -10,8 +10,13 @@ from msgspec import Struct, field
 
 from ipc import exit_codes
 from manage.actions import watchdog_devices
-from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
-from manage.actions.shared_disks import outputs
+from manage.actions.run_on_nodes import (
+    NodeResult,
+    command_error_text,
+    is_local_node,
+    run_everywhere,
+    run_on,
+)
 from manage.common.tool_error import Failure
 from stonith.sbd import SETTINGS, SKIP_START_DELAY, disks_of, read_settings, timeouts_in
 from stonith.timeline import power_timeout_for
@@ -71,6 +76,12 @@ def query_sbd_daemons(nodes: Sequence[str]) -> list[SbdDaemon]:
     return [_watcher(ran) for ran in run_on(nodes, ["sh", "-c", _QUERY_SCRIPT, "sh", SETTINGS], _TIMEOUT_S)]
 
 
+def watched_uuids() -> dict[str, str]:
+    """Return the UUID of each disk that the local sbd watches, without accessing the disks."""
+    titles = run_on(["localhost"], ["pgrep", "-ax", "sbd"], _TIMEOUT_S)[0].out
+    return dict(re.findall(rf"{_WATCHER.pattern}\d+ - uuid: (\S+)", titles))
+
+
 def _watcher(ran: NodeResult) -> SbdDaemon:
     if ran.code:
         return SbdDaemon(
@@ -95,16 +106,18 @@ def stop_daemons(nodes: Sequence[str]) -> None:
 
     No fence device may use SBD for these nodes until `start_daemons` has succeeded.
     """
-    outputs(nodes, ["sh", "-c", _STOP_SCRIPT], "stop sbd")
+    run_everywhere(nodes, ["sh", "-c", _STOP_SCRIPT], "cannot stop sbd")
     if left := [each.node for each in query_sbd_daemons(nodes) if each.watched or each.problem]:
         raise Failure(exit_codes.ERROR, f"sbd may still run on {', '.join(left)}, outside sbd.service: stop it there")
 
 
 def start_daemons(nodes: Sequence[str], disks: Sequence[str]) -> None:
     """Start sbd, and check that it watches exactly `disks`. Raises Failure."""
-    outputs(nodes, ["sh", "-c", SKIP_START_DELAY], "suspend the start delay of sbd")
+    run_everywhere(nodes, ["sh", "-c", SKIP_START_DELAY], "cannot suspend the start delay of sbd")
     for node in nodes:  # Daemons that start together can compete for one free slot.
-        outputs([node], _START, "start sbd: run 'journalctl -u sbd' on the node for the reason", _START_S_MAX)
+        run_everywhere(
+            [node], _START, "cannot start sbd: run 'journalctl -u sbd' on the node for the reason", _START_S_MAX
+        )
     deadline = time.monotonic() + _TIMEOUT_S  # The unit is active as soon as most of the disks are watched.
     while blind := [each.node for each in query_sbd_daemons(nodes) if set(each.watched) != set(disks)]:
         if time.monotonic() > deadline:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.configuration import cluster_options
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
@@ -41,15 +39,6 @@ def power_timeout(copy: WorkingCopy, name: str, default: float) -> float:
     return seconds(given, f"power_timeout of {name}") if given else default
 
 
-def set_stopped(copy: WorkingCopy, names: Iterable[str], *, stopped: bool) -> None:
-    """Disable or enable fence devices."""
-    for name in names:
-        if stopped:
-            set_parameter(copy, find_resource(copy, name), "meta_attributes", "target-role", "Stopped", join=True)
-        else:
-            delete_parameter(copy, find_resource(copy, name), "meta_attributes", "target-role")
-
-
 def set_on_all(copy: WorkingCopy, parameter: str, value: str) -> None:
     """Set a parameter of all fence_sbd resources. An empty value deletes it."""
     for name in sbd_devices(copy):
@@ -70,7 +59,8 @@ def enable_fencing(copy: WorkingCopy) -> None:
     """Enable fencing and the fence_sbd resources. If there is none, create one, whose disks the caller must set."""
     if not sbd_devices(copy):
         copy.enter(f"primitive {copy.free_id('fencing-sbd')} stonith:{AGENT} op monitor interval=3600s timeout=60s")
-    set_stopped(copy, sbd_devices(copy), stopped=False)
+    for name in sbd_devices(copy):
+        delete_parameter(copy, find_resource(copy, name), "meta_attributes", "target-role")
     if not cluster_options(copy.document).stonith_enabled:
         set_option(copy, "stonith-enabled", "true")
 

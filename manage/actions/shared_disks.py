@@ -7,21 +7,13 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from ipc import exit_codes
-from manage.actions.run_on_nodes import command_error_text, run_on
+from manage.actions.run_on_nodes import run_everywhere, run_on
 from manage.common.tool_error import Failure
 
 TIMEOUT_S = 120.0
 _USERS = '[ ! -b "$1" ] || lsblk --noheadings --raw --output TYPE,NAME,MOUNTPOINT "$1"'
 _SIGNATURES = ("wipefs", "--no-act", "--noheadings", "--output", "TYPE")
 _FIRST_MIB = ("od", "--address-radix=n", "--format=x8", "--read-bytes=1M")
-
-
-def outputs(nodes: Sequence[str], command: Sequence[str], purpose: str, timeout_s: float = TIMEOUT_S) -> dict[str, str]:
-    """Run a command and return its output by node. Raise Failure, saying "cannot `purpose`", if it fails anywhere."""
-    results = run_on(nodes, command, timeout_s)
-    if failed := tuple(f"  {ran.node}: {command_error_text(ran)}" for ran in results if ran.code):
-        raise Failure(exit_codes.ERROR, f"cannot {purpose}", failed)
-    return {ran.node: ran.out for ran in results}
 
 
 def device_path(text: str) -> str:
@@ -39,7 +31,9 @@ def split_disks(values: Iterable[str]) -> list[str]:
 def resolved(node: str, disks: Sequence[str]) -> list[str]:
     """Return the disks' paths without symbolic links. Raises Failure."""
     return (
-        outputs([node], ["readlink", "-m", "--", *disks], "resolve the disk names")[node].splitlines() if disks else []
+        run_everywhere([node], ["readlink", "-m", "--", *disks], "cannot resolve the disk names")[node].splitlines()
+        if disks
+        else []
     )
 
 
@@ -66,7 +60,9 @@ def require_disks(nodes: Sequence[str], disks: Sequence[str]) -> None:
 
 def require_unused(nodes: Sequence[str], disk: str) -> None:
     """Raise Failure if the disk or one of its partitions is mounted or belongs to another device on any node."""
-    for node, text in outputs(nodes, ["sh", "-c", _USERS, "sh", disk], f"check whether {disk} is in use").items():
+    for node, text in run_everywhere(
+        nodes, ["sh", "-c", _USERS, "sh", disk], f"cannot check whether {disk} is in use"
+    ).items():
         for position, (kind, name, *mounts) in enumerate(map(str.split, text.splitlines())):
             if mounts or (position and kind != "part"):
                 use = f"mounted at {mounts[0]}" if mounts else f"part of the {kind} device {name}"
@@ -75,9 +71,9 @@ def require_unused(nodes: Sequence[str], disk: str) -> None:
 
 def require_blank(nodes: Sequence[str], disk: str, *, only_signatures: bool = False) -> None:
     """Raise Failure if the disk has a known signature, or if its first MiB contains anything but zeros."""
-    found = sorted(set(" ".join(outputs(nodes, [*_SIGNATURES, disk], f"read {disk}").values()).split()))
+    found = sorted(set(" ".join(run_everywhere(nodes, [*_SIGNATURES, disk], f"cannot read {disk}").values()).split()))
     if not found and not only_signatures:
-        dumps = outputs(nodes, [*_FIRST_MIB, disk], f"read {disk}").values()
+        dumps = run_everywhere(nodes, [*_FIRST_MIB, disk], f"cannot read {disk}").values()
         found = ["not a known filesystem"] * any(dump.strip("0* \n") for dump in dumps)
     if found:
         text = f"all data on {disk} would be lost, and the disk is not empty ({', '.join(found)})"

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ipc import exit_codes
-from manage.actions.run_on_nodes import run_on
-from manage.actions.shared_disks import TIMEOUT_S, outputs
+from manage.actions.run_on_nodes import put_file, require_success, run_everywhere, run_on
+from manage.actions.shared_disks import TIMEOUT_S
 from manage.common.tool_error import Failure
 
 DEFAULT = "/dev/watchdog"
@@ -17,8 +17,6 @@ _DRIVER = re.compile(r"\w[\w-]*")
 _LOAD = """set -e
 modprobe "$1"
 [ ! -e /dev/watchdog1 ] || { echo "there are several watchdogs: name the device instead of its driver" >&2; exit 1; }
-mkdir -p "${2%/*}"
-echo "$1" >"$2"
 """
 
 
@@ -40,12 +38,13 @@ def require_driver(nodes: Sequence[str], driver: str) -> None:
     """Raise Failure if a node lacks the kernel module."""
     if not _DRIVER.fullmatch(driver):
         raise Failure(exit_codes.ERROR, f"invalid watchdog '{driver}': expected a device path or a kernel module")
-    outputs(nodes, ["modprobe", "--dry-run", driver], f"find the watchdog driver {driver}")
+    run_everywhere(nodes, ["modprobe", "--dry-run", driver], f"cannot find the watchdog driver {driver}")
 
 
 def load_driver(nodes: Sequence[str], driver: str) -> None:
     """Load a watchdog driver now and at every boot. Raises Failure."""
-    outputs(nodes, ["sh", "-c", _LOAD, "sh", driver, str(_DRIVER_FILE)], f"load the watchdog driver {driver}")
+    run_everywhere(nodes, ["sh", "-c", _LOAD, "sh", driver], f"cannot load the watchdog driver {driver}")
+    require_success(f"cannot write {_DRIVER_FILE}", put_file(nodes, str(_DRIVER_FILE), f"{driver}\n".encode(), 0o644))
     require_watchdog(nodes, DEFAULT)
 
 

@@ -17,9 +17,10 @@ from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
-    from manage.configuration import node_addresses
+    from manage.configuration import node_addresses, sbd_device_check
 else:
     node_addresses = on_demand("manage.configuration.node_addresses", preload=False)
+    sbd_device_check = on_demand("manage.configuration.sbd_device_check", preload=False)
 
 
 def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool, as_live: bool = False) -> list[Report]:
@@ -35,7 +36,14 @@ def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool, 
         return [as_warnings([each])[0] if each.code == "agent.missing" else each for each in reports]
     client = backend.client()
     reports = check_for_cluster(copy, client, lambda: node_addresses.known_to_cluster(client), whole=whole)
-    return reports + check_images(copy.cib, None if whole else copy.base)
+    return reports + check_images(copy.cib, None if whole else copy.base) + check_sbd(copy, backend)
+
+
+def check_sbd(copy: WorkingCopy, backend: Backend) -> list[Report]:
+    """Warn if the pending changes make SBD fencing in the running cluster unreliable."""
+    if backend.live and copy.root.xpath("resources//*[@class='stonith'][contains(@type, 'sbd')]"):
+        return sbd_device_check.check_changes(copy, backend.client())
+    return []
 
 
 def check_for_cluster(

@@ -19,6 +19,7 @@ import pytest
 from crmd.client import Client
 from crmd.client_errors import NotConnected
 from crmd.messages import AskMessaging, Messaging
+from crmsh.levels.framework import internal_errors
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
@@ -107,6 +108,7 @@ class FakeNodes:
         monkeypatch.setattr(Client, "connect", lambda *_, **__: Client(lambda: _Connection(self)))
         monkeypatch.setattr(time, "sleep", self._sleep)
         monkeypatch.setattr(time, "monotonic", lambda: self.cluster.now / 1000)
+        monkeypatch.setattr(internal_errors, "report_unexpected", _raise_unexpected)
         self.on("^true$|^systemctl ")
         self.on("^write-file ", lambda call: self.write(call.node, call.words[4], call.given))
         self.on("^cat ", self._cat)
@@ -213,6 +215,11 @@ class FakeNodes:
         if check:
             done.check_returncode()
         return done
+
+
+def _raise_unexpected(_session, _line, error):
+    """Keep a crash or a failed assertion in a handler from passing as a refused command."""
+    raise error
 
 
 class _Connection(Connection):

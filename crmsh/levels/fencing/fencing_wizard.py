@@ -8,12 +8,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
-from crmd.recorded.fencer_adapter import devices_of
 from crmsh.levels.configuration.configure_commit import report_problems, write_copy
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from manage.actions.fence_agent_detection import SuitableAgent, suggest_agents
-from manage.actions.fence_device_queries import run_locally
+from manage.actions.fence_device_coverage import nodes_without_device, nodes_without_level
 from manage.actions.fence_device_setup import (
     DeviceArguments,
     InvalidDeviceArgument,
@@ -26,14 +25,10 @@ from manage.actions.fence_device_setup import (
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.fencing_check import devices_for, fencing_device_sets
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
 from manage.language.parse import parse_line
 from manage.language.secret_values import is_secret
-from stonith.device_query import DeviceQuery
-from stonith.events import DevicesChanged
-from stonith.host_mapping import configured_check
 from stonith.messages import DeviceAnswer
 
 
@@ -56,7 +51,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     nodes = fenceable_nodes(session.copy.document)
     if not nodes:
         raise CommandError("the configuration has no nodes yet: start the cluster on all of them first")
-    found, lacking = suggest_agents(), _without_device(session, nodes)
+    found, lacking = suggest_agents(), nodes_without_device(session.copy.document, nodes)
     if not arguments:
         session.report(FencingSuggestions(found, lacking))
         if lacking != nodes:
@@ -97,32 +92,12 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
         session.drop_copy()
 
 
-def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
-    """Return the nodes that no enabled fence device can fence.
-
-    If a device has no configured host list, run its agent to find out which nodes it can fence.
-    """
-    fencing = devices_of(session.copy.document, concurrent=True)
-
-    def has_device(node: str) -> bool:
-        found = [each for each in devices_for(fencing, node) if not each.only_listens]
-        if any(configured_check(each) == "static-list" for each in found):
-            return True
-        query = DeviceQuery(DevicesChanged(tuple(found)), "devices", node)
-        run_locally(query)
-        return bool(query.names)
-
-    return [node for node in nodes if not has_device(node)]
-
-
 def _warn_of_levels(session: ShellSession, nodes: list[str]) -> None:
-    fencing = devices_of(session.copy.document, concurrent=True)
-    for node in nodes:
-        if devices_for(fencing, node) and not fencing_device_sets(fencing, node):
-            session.warning(
-                f"{node} cannot be fenced until one of its fencing levels names the new device. "
-                "Add it with 'crm configure edit fencing_topology'."
-            )
+    for node in nodes_without_level(session.copy.document, nodes):
+        session.warning(
+            f"{node} cannot be fenced until one of its fencing levels names the new device. "
+            "Add it with 'crm configure edit fencing_topology'."
+        )
 
 
 def _print_choices(session: ShellSession, found: list[SuitableAgent]) -> None:

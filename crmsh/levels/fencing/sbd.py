@@ -9,8 +9,7 @@ from contextlib import nullcontext
 from msgspec import UNSET, Struct, UnsetType
 
 from cib.configuration import cluster_options
-from crmsh.levels.fencing import sbd_changes, sbd_diskless, sbd_health, sbd_live
-from crmsh.levels.fencing.sbd_changes import Request, cluster_nodes, query_all
+from crmsh.levels.fencing import sbd_health
 from crmsh.levels.framework.command_framework import (
     Command,
     CommandError,
@@ -20,9 +19,11 @@ from crmsh.levels.framework.command_framework import (
     ShellSession,
     commands,
 )
-from crmsh.levels.framework.confirmations import can_prompt, with_confirmation_flags
+from crmsh.levels.framework.confirmations import with_confirmation_flags
 from crmsh.levels.setup.cluster_lock import locked
 from crmsh.shell.completion_sources import source
+from host.sbd import changes
+from host.sbd.changes import Request, cluster_nodes, query_all
 from manage.actions.edit_configuration import read_copy
 from manage.actions.sbd import (
     SbdDaemon,
@@ -93,7 +94,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
             f"  {slot.node}: {slot.message}{f' from {slot.sender}' if slot.sender else ''}" for slot in slots[disk]
         ]
     session.report(SbdStatus(timeouts=timeouts, slots=slots), "\n".join(lines))
-    if not sbd_health.report_problems(session, watchers, timeouts):
+    if not sbd_health.report_problems(session, watchers):
         raise CommandError("SBD fencing is not reliable: see the errors above")
 
 
@@ -142,18 +143,17 @@ def device(session: ShellSession, arguments: list[str]) -> None:
     if verb not in ("add", "remove"):
         raise CommandError(f"device: unknown action '{verb}': expected add or remove")
     named = split_disks(words)
-    watchers = query_all(session, cluster_nodes(session))
-    disks = configured_disks(watchers)
-    if verb == "add":
-        if known := [disk for disk in named if disk in disks]:
-            raise CommandError(f"{', '.join(known)} is used already")
-        sbd_changes.change(session, watchers, Request([*disks, *named]))
-        return
-    if unknown := [disk for disk in named if disk not in disks]:
-        raise CommandError(f"{', '.join(unknown)} is not used; sbd uses {', '.join(disks) or 'no disk'}")
-    if set(named) == set(disks):
-        raise CommandError("cannot remove the last disk: run 'crm sbd purge' to disable SBD fencing")
-    sbd_changes.change(session, watchers, Request([disk for disk in disks if disk not in named]))
+    watchers = query_all(cluster_nodes(session))
+    select = changes.with_disks if verb == "add" else changes.without_disks
+    _change(session, watchers, select(configured_disks(watchers), named))
+
+
+def _change(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> None:
+    outcome = changes.change(session, daemons, request)
+    if outcome is changes.Outcome.CHECKED:
+        session.out(f"sbd would use {', '.join(request.disks)}")
+    elif outcome is changes.Outcome.UNCHANGED:
+        session.out("No change in SBD configuration")
 
 
 def configure(session: ShellSession, arguments: list[str]) -> None:
@@ -178,13 +178,13 @@ def configure(session: ShellSession, arguments: list[str]) -> None:
         else:
             raise CommandError(f"configure: {name}: '{value}' is not a number of seconds above 0")
     crashdump_s = timeouts.pop("crashdump-watchdog", None)
-    watchers = query_all(session, cluster_nodes(session))
+    watchers = query_all(cluster_nodes(session))
     disks = disks or configured_disks(watchers)
     if not disks and cluster_options(session.backend.parsed()).watchdog_timeout_ms:
         raise CommandError(
             "watchdog fencing has no SBD settings: its timeout follows the deadtime. See 'crm help manual sbd'"
         )
-    sbd_changes.change(session, watchers, Request(disks, timeouts, watchdog, crashdump_s))
+    _change(session, watchers, Request(disks, timeouts, watchdog, crashdump_s))
     if crashdump_s:
         session.info("crash dumps also require kdump on every node")
 
@@ -192,8 +192,8 @@ def configure(session: ShellSession, arguments: list[str]) -> None:
 def _purge_crashdump(session: ShellSession, word: str) -> None:
     if word != "crashdump":
         raise CommandError(f"purge: unknown argument '{word}': expected crashdump")
-    watchers = query_all(session, cluster_nodes(session))
-    sbd_changes.change(session, watchers, Request(configured_disks(watchers), crashdump_s=0))
+    watchers = query_all(cluster_nodes(session))
+    _change(session, watchers, Request(configured_disks(watchers), crashdump_s=0))
 
 
 def purge(session: ShellSession, arguments: list[str]) -> None:
@@ -208,16 +208,7 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
             "the sbd configuration"
         )
         return
-    can_prompt(session)
-    if not session.confirm("Disable SBD fencing on all nodes?"):
-        obstacle = sbd_live.obstacle(session)
-        details = (f"  sbd would keep running until each node is stopped, because {obstacle}.",) if obstacle else ()
-        raise CommandError("nothing was changed: confirm at the prompt, or use -y", details)
-    sbd_changes.remove(session, nodes, stops_daemons=not sbd_live.obstacle(session))
-    if cluster_options(session.backend.parsed()).watchdog_timeout_ms:
-        session.info(
-            f"watchdog fencing stays enabled: to disable it, run 'crm configure property {sbd_diskless.PROPERTY}=0'"
-        )
+    changes.purge(session, nodes)
 
 
 def _serialised(run: Run) -> Run:

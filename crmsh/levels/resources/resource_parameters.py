@@ -10,6 +10,7 @@ from crmsh.levels.framework.json_documents import Value
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.resource_parameters import Written, delete_parameter, find_resource, get_parameter, set_parameter
+from manage.configuration.resources_check import check_sbd
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 
@@ -36,6 +37,8 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
                 written = set_parameter(copy, element, tag, name, arguments[3])
                 _validate_value(session, copy, written)
                 done.append(set_sentence(written))
+            for report in check_sbd(copy, session.backend):
+                session.warning(report.text)
             return []
 
         done: list[str] = []

@@ -13,13 +13,13 @@ from crmsh.levels.stack.timing_documents import Timing
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
 from host.corosync import local_corosync
+from host.stack import failure_detection
 from ipc import exit_codes
 from manage.actions.heartbeat_timing import (
     keepalive_for,
     measure,
     missing_ms,
     propose,
-    set_times,
     times_of,
     worst_of,
 )
@@ -116,33 +116,11 @@ def _setting(deadtime_ms: int) -> str:
 
 
 def _set(session: ShellSession, given_ms: int | None) -> None:
-    client = session.backend.client()
-    nodes, off = times_of(client)
-    if off:
-        text = (
-            f"timing: offline nodes ({', '.join(off)}) would rejoin with different timeouts and be declared "
-            "lost repeatedly"
-        )
-        raise CommandError(
-            text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
-        )
-    proposal = propose(nodes)
-    deadtime_ms = proposal.deadtime_ms if given_ms is None else given_ms
-    is_shorter = deadtime_ms < max(times.deadtime_ms for times in nodes.values())
-    if (given_ms is None or (is_shorter and not session.force)) and missing_ms(nodes):
-        text = (
-            "timing: some nodes have less than one hour of heartbeat measurements: run 'crm cluster "
-            "timing' to start measuring or see the progress"
-        )
-        raise CommandError(text, ("to set a value without measurements, run 'crm -F cluster timing set DEADTIME'",))
-    if is_shorter and deadtime_ms < proposal.deadtime_ms and not session.force:
-        text = f"timing: {deadtime_ms}ms is not safe, expected {proposal.deadtime_ms}ms or more: {proposal.why}"
-        raise CommandError(text, ("use 'crm -F' to set it anyway",))
-    if session.dry_run:
-        session.info(f"{', '.join(nodes)} would use {_setting(deadtime_ms)}")
-        return
-    set_times(client, nodes, deadtime_ms)
-    session.info(f"{', '.join(nodes)}: {_setting(deadtime_ms)}, applied and saved in ha.cf")
+    result = failure_detection.set_deadtime(session, given_ms)
+    nodes, setting = ", ".join(result.nodes), _setting(result.timeout_ms)
+    session.info(
+        f"{nodes} would use {setting}" if session.dry_run else f"{nodes}: {setting}, applied and saved in ha.cf"
+    )
 
 
 def _off(session: ShellSession, client: Client) -> None:

@@ -13,7 +13,6 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from crmsh.levels import cluster
 from crmsh.levels.framework.command_framework import (
     Command,
     CommandError,
@@ -25,19 +24,18 @@ from crmsh.levels.framework.command_framework import (
 )
 from crmsh.levels.framework.confirmations import require_live_cib
 from crmsh.levels.framework.json_documents import Diff, Text
+from crmsh.levels.operation import cluster_files
 from crmsh.shell import external_programs
 from crmsh.tools import corosync_cfgtool, corosync_cmapctl, corosync_quorumtool
 from crmsh.tools.corosync_emulation import query_stack
-from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, with_value, without_value
+from heartbeat.config.corosync_conf import BadConf, encoded, readable, with_value, without_value
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
 from heartbeat.corosync import config_files
 from host.corosync import local_corosync, log_reading, node_list
-from host.corosync.config_change_risks import Risk, file_risks
-from host.corosync.config_rollout import Rollout, refuse
 from host.health.link_status import Ring
-from ipc import exit_codes
+from host.stack import conf_editing, qdevice_setup
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.run_on_nodes import command_error_text, is_local_node, run_on
+from manage.actions.run_on_nodes import command_error_text, is_local_node
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.tool_error import Failure
 from manage.text_diff import differences
@@ -54,7 +52,6 @@ _STATUS = {
 }
 _NO_QUORUM = 2
 """Exit code with which corosync-quorumtool reports a valid status without quorum."""
-_FILE_S = 60.0
 _NEXT = "only this node's file was changed: to apply it, run 'crm corosync push', then 'crm corosync reload'"
 
 
@@ -162,26 +159,13 @@ def add_node(session: ShellSession, arguments: list[str]) -> None:
     if not name and node_list.is_address(addresses[0]):
         raise CommandError(f"add-node: give the node's name (its 'uname -n') after {addresses[0]}")
 
-    def added(text: str) -> str:
-        nodes = node_list.listed(parse(text))
-        links = list(nodes[0].addresses) if nodes and len(nodes[0].addresses) == len(addresses) else range(8)
-        return node_list.with_next_version(node_list.with_node(text, name, dict(zip(links, addresses, strict=False))))
-
-    _change(session, added)
+    _change(session, lambda text: conf_editing.with_node(text, name, addresses))
 
 
 def del_node(session: ShellSession, arguments: list[str]) -> None:
     """Remove a node from the node list in corosync.conf."""
 
-    def removed(text: str) -> str:
-        root, word = parse(text), arguments[0]
-        names = [node.name for node in node_list.listed(root)]
-        holder = node_list.holder_of(root, word)
-        if holder is None and word not in names:
-            raise BadConf(f"no node has the address or name '{word}'; known nodes: {', '.join(names) or 'none'}")
-        return node_list.with_next_version(node_list.without_node(text, word if holder is None else holder[0].name))
-
-    _change(session, removed)
+    _change(session, lambda text: conf_editing.without_node(text, arguments[0]))
 
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
@@ -206,73 +190,20 @@ def _change(session: ShellSession, change: Callable[[str], str]) -> None:
     _validate_and_write(session, before, after)
 
 
-def _validate_and_write(session: ShellSession, before: str, after: str, told: str = _NEXT) -> None:
-    """Validate and write corosync.conf.
-
-    Reject a file that Corosync cannot start with, unless the old file had the same errors.
-    """
+def _validate_and_write(session: ShellSession, before: str, after: str, message: str = _NEXT) -> None:
     if after == before:
         return
-    with local_corosync.conf_errors_as_failure():
-        parse(after)
-    if said := config_files.validation_errors(encoded(after)):
-        if not session.force and said != config_files.validation_errors(encoded(before)):
-            text = "Corosync would reject the file, so nothing was changed ('crm -F' writes it anyway)"
-            raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
-        session.warning(f"Corosync will reject this file: {'; '.join(said)}")
-    if not session.force:
-        _refuse_new_risks(session, before, after)
+    conf_editing.write(session, before, after)
     if session.dry_run:
         report_difference(session, before, after)
-        return
-    local_corosync.write_text(after)
-    if local_corosync.is_engine():
-        session.info(told)
+    elif local_corosync.is_engine():
+        session.info(message)
 
 
 def report_difference(session: ShellSession, before: str, after: str) -> None:
     """Print the change to corosync.conf as the result of a dry run."""
     text = "\n".join(differences(readable(before), readable(after), ("now", "then"), context=1))
     session.report(Diff(text), text)
-
-
-def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
-    """Reject a change to corosync.conf that introduces an unsafe setting.
-
-    Existing problems are allowed, so that the file can be repaired one value at a time.
-    """
-    cluster, known = _running_cluster(session), []
-    with suppress(Failure):
-        known = _risks(cluster, before)
-    refuse([risk for risk in _risks(cluster, after) if risk not in known], can_force=True)
-
-
-def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
-    with local_corosync.conf_errors_as_failure():
-        root = parse(text)
-        return [*file_risks(root), *(cluster.risks(root) if cluster else ())]
-
-
-def _running_cluster(session: ShellSession) -> Rollout | None:
-    """Return the object that rolls out corosync.conf changes, or None if Pacekeeper is not running here or
-    has no DC.
-    """
-    try:
-        return Rollout(session.backend.client()) if local_corosync.is_engine() else None
-    except Failure:
-        return None
-
-
-def _refuse_own_file(cluster: Rollout | None) -> None:
-    """Reject this node's corosync.conf if it is invalid or unsafe, before it takes effect on other nodes.
-
-    It may have been edited by hand.
-    """
-    text = local_corosync.read_text()
-    errors = [
-        Risk("startup", f"Corosync would not start: {line}") for line in config_files.validation_errors(encoded(text))
-    ]
-    refuse(errors or _risks(cluster, text), can_force=True)
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
@@ -284,8 +215,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     if kind in ("qdevice", "qnetd") and not root.below("quorum.device"):
         raise CommandError("there is no quorum device: 'crm cluster init qdevice --qnetd-hostname HOST' sets one up")
     if kind == "qnetd":
-        command = ["corosync-qnetd-tool", "-lv", "-c", root.get("totem.cluster_name")]
-        (ran,) = run_on([root.get("quorum.device.net.host")], command, _FILE_S, by_ssh=True)
+        ran = qdevice_setup.server_status(root)
         session.report(Text(ran.out), ran.out)
         if ran.code:
             raise CommandError(
@@ -301,26 +231,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 def reload(session: ShellSession, arguments: list[str]) -> None:
     """Reload corosync.conf on all nodes."""
-    if not session.force:
-        _check_reload(session)
-    if not session.dry_run:
-        local_corosync.reload()
-        session.info("Corosync has reloaded its configuration on all nodes")
-
-
-def _check_reload(session: ShellSession) -> None:
-    """Reject an unsafe reload of corosync.conf.
-
-    The checks that compare nodes are skipped if the cluster is unreachable.
-    """
-    rollout = _running_cluster(session)
-    _refuse_own_file(rollout)
-    if rollout is None:
-        return
-    if rollout.with_different_conf:
-        text = f"corosync.conf differs on {', '.join(rollout.with_different_conf)}: run 'crm corosync push' first"
-        raise CommandError(f"{text} ('crm -F' reloads anyway)")
-    rollout.refuse_other_encryption()
+    conf_editing.reload(session)
 
 
 def log(session: ShellSession, arguments: list[str]) -> None:
@@ -333,25 +244,21 @@ def diff(session: ShellSession, arguments: list[str]) -> None:
     """Compare this node's corosync.conf with the other nodes' copies."""
     options = [word for word in arguments if word == "--checksum"]
     if nodes := _others([word for word in arguments if word not in options], session):
-        cluster.compare_file(session, [str(local_corosync.conf_path()), *options, *nodes])
+        cluster_files.compare_file(session, [str(local_corosync.conf_path()), *options, *nodes])
 
 
 def push(session: ShellSession, arguments: list[str]) -> None:
     """Copy this node's corosync.conf to other nodes."""
-    local_corosync.read_root()
-    if not session.force:
-        _refuse_own_file(_running_cluster(session))
+    conf_editing.check_push(session)
     if (nodes := _others(arguments, session)) and not session.dry_run:
-        cluster.copy_file(session, [str(local_corosync.conf_path()), *nodes])
+        cluster_files.copy_file(session, [str(local_corosync.conf_path()), *nodes])
 
 
 def pull(session: ShellSession, arguments: list[str]) -> None:
     """Replace this node's corosync.conf with another node's copy."""
-    (ran,) = run_on(arguments, ["cat", str(local_corosync.conf_path())], _FILE_S)
-    if ran.code:
-        raise CommandError(f"{ran.node}: {command_error_text(ran)}")
+    after = conf_editing.fetch(arguments[0])
     before = local_corosync.read_text() if local_corosync.conf_path().exists() else ""
-    _validate_and_write(session, before, ran.out, f"copied corosync.conf from {ran.node}")
+    _validate_and_write(session, before, after, f"copied corosync.conf from {arguments[0]}")
 
 
 def _others(named: list[str], session: ShellSession) -> list[str]:

@@ -7,14 +7,10 @@ import shlex
 from crmd.client_errors import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from heartbeat.config.ha_cf import read_ha_cf
-from host.corosync import local_corosync
-from host.corosync.config_rollout import Rollout
 from host.joining.ca_rotation import rotate_authority
 from host.joining.machine_setup import reject_on_remote_node
+from host.stack.key_rotation import rotate_keys
 from ipc.files.node_directories import NodeDirectories
-from ipc.system.node_name import local_node_name
-from manage.actions.key_rotation import rotate_key
 
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:
@@ -25,22 +21,14 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
     if session.dry_run:
         session.info("a new key would replace the old keys on all members")
         return
-    if session.backend.live and local_corosync.is_engine():
-        # Rotate Corosync's key first, because our new key is distributed through Corosync.
-        Rollout(session.backend.client()).rotate_key()
-        session.info("Corosync has a new key")
-    try:
-        off = rotate_key(session.backend.client(), session.info)
-    except ClientError as error:
-        raise CommandError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
-    for name in off:
+    outdated = rotate_keys(session)
+    for name in outdated.offline:
         text = f"{name} is offline and cannot rejoin with the old key: run 'crm cluster add {name}' on this node"
         session.warning(f"{text}, then run the printed command on {name}")
     path = NodeDirectories.from_environment().config
-    config = read_ha_cf(path / "ha.cf", local_node_name()).config
-    if config is not None and config.arbiter is not None:
-        text = f"the arbiter {config.arbiter.name} cannot vote until you copy the new key to it"
-        session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {config.arbiter.name}:/etc/ha.d/")
+    if outdated.arbiter:
+        text = f"the arbiter {outdated.arbiter} cannot vote until you copy the new key to it"
+        session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {outdated.arbiter}:/etc/ha.d/")
 
 
 def _rotate_remote_authority(session: ShellSession, option: str) -> None:

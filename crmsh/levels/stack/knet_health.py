@@ -12,7 +12,8 @@ from crmsh.levels.stack.corosync import on_corosync, report_difference
 from heartbeat.config.corosync_conf import parse
 from heartbeat.config.corosync_nodes import ID_MAX
 from host.backups.creation import stored_document
-from host.corosync import knet_conversion, knet_rollout, link_settings, local_corosync, node_list
+from host.corosync import knet_rollout, link_settings, local_corosync, node_list
+from host.health.corosync_transport import about_transports, local_transport
 from ipc.files.node_directories import NodeDirectories
 from manage.common.tool_error import Failure
 from manage.configuration.sles16_agents import unsupported_agents
@@ -52,20 +53,15 @@ def _report_native(session: ShellSession, options: list[str]) -> None:
 
 
 def _check(session: ShellSession, options: list[str]) -> None:
-    with local_corosync.conf_errors_as_failure():
-        own = knet_conversion.old_transport(local_corosync.read_root())
-    transports: Mapping[str, str] = {"localhost": own}
+    transports: Mapping[str, str] = {"localhost": local_transport()}
     try:
         if "--local" not in options:
             transports = knet_rollout.plan().transports
     finally:  # This node's result is useful even if the other nodes cannot be checked.
         for node, transport in transports.items():
             session.out(f"{node}: corosync.conf uses {transport or 'knet'}")
-    if any(transports.values()):
-        raise CommandError(
-            "Corosync 3 supports encryption and redundant links only with the knet transport",
-            ("  To convert corosync.conf, stop the cluster on all nodes and run 'crm cluster health knet --fix'.",),
-        )
+    for finding in about_transports(transports.values()):
+        raise CommandError(finding.text, (f"  {finding.remedy}",))
 
 
 def _convert(session: ShellSession, options: list[str]) -> None:

@@ -18,9 +18,9 @@ pytestmark = [
     pytest.mark.skipif(not (shutil.which("sbd") and shutil.which("fence_sbd")), reason="needs sbd and fence-agents"),
 ]
 WATCHES = (
-    "crmsh/levels/fencing/cluster_init_sbd.py",
-    "crmsh/levels/fencing/sbd_changes.py",
-    "crmsh/levels/fencing/sbd_live.py",
+    "host/sbd/setup.py",
+    "host/sbd/changes.py",
+    "host/sbd/preconditions.py",
 )
 UNITS = {
     "sbd.service.d/harmless.conf": (
@@ -55,7 +55,7 @@ def substitute(site: Site, path: str, script: str) -> None:
         site.do(f"rm -f {path}; install -D /dev/stdin {path}", name, stdin=f"#!/bin/sh\n{script}\n")
 
 
-@pytest.mark.long(seconds=120, watches=(*WATCHES, "crmsh/levels/fencing/sbd_timing.py", "host/joining/sbd_join.py"))
+@pytest.mark.long(seconds=120, watches=(*WATCHES, "host/sbd/timing.py", "host/joining/sbd_join.py"))
 def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> None:
     with machines(units=UNITS) as site:
         site.everywhere(HARMLESS)
@@ -87,6 +87,16 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         site.wait_running("job")
         daemons = site.everywhere("systemctl show -p MainPID heartbeat")
 
+        site.do("sbd -d /dev/two create; sbd -d /dev/two allocate node1; sbd -d /dev/two allocate node2")
+        assert "does not watch /dev/two" in site.do("crm resource param fencing-sbd set devices /dev/two 2>&1")
+        site.settle()
+        for check in ("fence-test", "health"):
+            assert "sbd on node2 does not watch /dev/two" in site.do(f"! crm cluster {check}")
+        site.do("crm resource param fencing-sbd set devices /dev/one")
+        site.settle()
+        assert "sbd watches the fencing disks" in site.ask("crm cluster health")
+        erase(site, "/dev/two")
+
         assert "resources such as job are running" in site.ask("crm sbd configure watchdog-timeout=40")
         site.do(broken, "node2")
         assert "SBD fencing is disabled" in site.ask("crm -F sbd device add /dev/two")
@@ -108,7 +118,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert site.ask("systemctl is-active sbd heartbeat").split() == ["inactive", "active"]
 
 
-@pytest.mark.long(seconds=40, watches=(WATCHES[0], "crmsh/levels/fencing/sbd_diskless.py"))
+@pytest.mark.long(seconds=40, watches=(WATCHES[0], "host/sbd/diskless.py"))
 @pytest.mark.skipif(not Path("/dev/fuse").exists(), reason="needs FUSE")
 def test_watchdog_fencing_is_enabled_only_with_a_working_watchdog() -> None:
     with cluster(1, fencing=False) as site:
@@ -122,7 +132,7 @@ def test_watchdog_fencing_is_enabled_only_with_a_working_watchdog() -> None:
         assert "watchdog-timeout=-1" in site.do("crm configure show")
 
 
-@pytest.mark.long(seconds=70, watches=("crmsh/levels/setup/cluster_init_filesystem.py",))
+@pytest.mark.long(seconds=70, watches=("host/stack/cluster_filesystem.py",))
 def test_filesystems_share_one_lock_manager_and_spare_disks_in_use() -> None:
     """The host's kernel has no DLM, so scripts replace the agents and mkfs."""
     with cluster(1, packages=["corosync"], units=UNITS, fencing=False, engine="corosync") as site:

@@ -13,9 +13,9 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 WATCHED = (
     "crmsh/levels/setup/cluster_init.py",
     "host/setup/",
-    "crmsh/levels/stack/cluster_qdevice.py",
+    "host/stack/qdevice_setup.py",
     "crmsh/levels/setup/node_removal.py",
-    "crmsh/levels/operation/single_node_restart.py",
+    "host/stack/single_node_restart.py",
     "host/corosync/",
     "manage/actions/ssh_logins.py",
 )

@@ -10,7 +10,7 @@ from tests.lab.migration.test_adoption_on_corosync import done_since, tempt
 from tests.lab.operation.test_backup import FILE, back_up, fresh
 from tests.manual import block
 
-WATCHES = ("host/adoption/cluster_stack_switch.py", "crmsh/levels/stack/cluster_engine.py")
+WATCHES = ("host/adoption/cluster_stack_switch.py", "host/stack/engine_change.py", "host/restarting/node_restart.py")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),

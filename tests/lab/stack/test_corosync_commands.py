@@ -15,7 +15,7 @@ from tests.manual import block
 
 WATCHED = (
     "docs/user/corosync.md", "host/corosync/", "host/joining/", "heartbeat/corosync/config_files.py",
-    "crmsh/levels/stack/corosync.py",
+    "host/stack/conf_editing.py",
 )  # fmt: skip
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
@@ -230,7 +230,7 @@ def test_rolling_upgrade_and_rolling_restart() -> None:
         survives_a_power_cut_and_a_reboot(site)
 
 
-@pytest.mark.long(seconds=120, watches=(*WATCHED, "crmsh/levels/stack/cluster_qdevice.py"))
+@pytest.mark.long(seconds=120, watches=(*WATCHED, "host/stack/qdevice_setup.py"))
 def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
     nodes, there = ("node1", "node2"), {"qnetd1": "node4"}
     with machines(4, packages=("openssh-server",)) as site:

@@ -1,13 +1,8 @@
 """A restart that would cost membership or quorum is refused."""
 
-from types import SimpleNamespace
-
 import pytest
 from msgspec.structs import replace
 
-from crmsh.levels import cluster
-from crmsh.levels.framework.command_framework import CommandError
-from crmsh.levels.operation import cluster_restart
 from heartbeat import command
 from heartbeat.file_changes import CorosyncSnapshot
 from host.restarting.risks import ClusterFacts, restart_risks
@@ -88,28 +83,6 @@ def test_edited_corosync_files():
     assert "could not rejoin" in risks(on_corosync(cipher, cipher, cipher))
     assert "could not rejoin" in risks(on_corosync(cipher, RING, RING), 3)
     assert not risks(on_corosync(cipher, cipher, cipher), 3)
-
-
-def test_crm_stops_nothing_unless_forced(monkeypatch):
-    ran = []
-    monkeypatch.setattr(cluster_restart, "gather", lambda _: facts(3, 2))
-    monkeypatch.setattr(cluster_restart.local_corosync, "is_engine", lambda: False)
-    monkeypatch.setattr(cluster, "_run_by_node_type", lambda _, nodes, words, *__, **___: ran.append((nodes, words)))
-    session = SimpleNamespace(force=False, agree=False, backend=SimpleNamespace(client=lambda: None))
-    with pytest.raises(CommandError, match="nothing was stopped"):
-        cluster.restart(session, ["n1"])
-    cluster.restart(session, ["-F", "n1"])
-    assert ran == [(["n1"], ["env", "HEARTBEAT_FORCE=1", "heartbeat", "restart"])]
-
-
-def test_corosync_stop_does_not_open_the_connection_of_the_session(monkeypatch, tmp_path):
-    ran = []
-    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))
-    monkeypatch.setattr(cluster, "_heartbeat", lambda _, action: ran.append(action))
-    monkeypatch.setattr(cluster, "corosync_processes", SimpleNamespace(stop=lambda: ran.append("corosync")))
-    monkeypatch.setattr(cluster, "corosync_here", SimpleNamespace(is_engine=lambda: True))
-    cluster.LEVEL.commands["stop"].run(SimpleNamespace(force=False, backend=None), [])
-    assert ran == ["stop", "corosync"]
 
 
 def test_heartbeat_stops_nothing_unless_forced(monkeypatch, tmp_path):

@@ -9,11 +9,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.setup import cluster_init_filesystem as filesystem
 from crmsh.levels.setup.cluster_init_options import parse_arguments
+from host.stack import cluster_filesystem
 from manage.actions.run_on_nodes import NodeResult
 from manage.cib_backend import FileBackend
+from manage.common.tool_error import Failure
 
 
 @pytest.mark.parametrize("state", ["is-enabled lvmlockd", "is-active lvmlockd", "is-enabled lvmlocks"])
@@ -26,11 +28,11 @@ def test_only_shared_lvm_requires_disabled_lvm_units(
         code = subprocess.run(["sh", "-c", programs + command[2], *command[3:]], check=False).returncode
         return [NodeResult(node, code, "", "") for node in nodes]
 
-    monkeypatch.setattr(filesystem, "run_on", run_on)
-    monkeypatch.setattr(filesystem, "outputs", Mock())
-    monkeypatch.setattr(filesystem, "shared_disks", Mock(with_partitions=lambda node, disks: set(disks)))
+    monkeypatch.setattr(cluster_filesystem, "run_on", run_on)
+    monkeypatch.setattr(cluster_filesystem, "run_everywhere", Mock())
+    monkeypatch.setattr(cluster_filesystem, "shared_disks", Mock(with_partitions=lambda node, disks: set(disks)))
     session = ShellSession(FileBackend(str(tmp_path / "cib.xml")))
     arguments = ["-n", "demo", "-s", "/dev/one", "-g", "/dev/two", "-m", str(tmp_path / "data")]
     filesystem.check(session, parse_arguments(arguments))
-    with pytest.raises(CommandError, match="systemctl disable --now dlm lvmlockd lvmlocks"):
+    with pytest.raises(Failure, match="systemctl disable --now dlm lvmlockd lvmlocks"):
         filesystem.check(session, parse_arguments([*arguments, "-C"]))

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from crmsh.levels.operation import cluster_restart
+from host.restarting import preflight
 from manage.actions.run_on_nodes import run_on
 from manage.actions.ssh_logins import Login, ssh_logins
 from manage.cib_backend import FileBackend
@@ -64,7 +64,7 @@ def test_member_without_ssh_prevents_a_partial_shutdown(tmp_path, monkeypatch, a
 
     (cib := tmp_path / "cib.xml").write_text(TWO_NODES)
     monkeypatch.setattr(subprocess, "run", ssh)
-    monkeypatch.setattr(cluster_restart, "check", lambda *_: True)
+    monkeypatch.setattr(preflight, "check", lambda *_: True)
     monkeypatch.setattr(FileBackend, "client", lambda _: Mock(state=lambda: Mock(members=members)))
     ran = run(cib, f"cluster {action} n1 n2", force=force)
     assert ran.failed

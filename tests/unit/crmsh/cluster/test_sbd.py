@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from crmsh.levels.fencing import sbd as level
-from crmsh.levels.fencing import sbd_changes, sbd_timing
 from crmsh.levels.framework.command_framework import ShellSession
+from host.sbd import changes, timing
 from manage.actions import sbd
 from manage.actions.sbd_profile import initial_timeouts
 from manage.cib_backend import FileBackend
@@ -52,10 +52,10 @@ FENCING = """\
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Two nodes that share the disks one and two, with sbd installed as Debian has it."""
     monkeypatch.setenv("MACHINES", str(tmp_path))
-    for module in (sbd, level, sbd_changes, sbd_timing):
+    for module in (sbd, level, changes, timing):
         monkeypatch.setattr(module, "SETTINGS", str(tmp_path / "default/sbd"))
-    monkeypatch.setattr(sbd_changes.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
-    monkeypatch.setattr(sbd_changes.sbd_unit, "START_DELAY_DROP_IN", tmp_path / "default/delay.conf")
+    monkeypatch.setattr(changes.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
+    monkeypatch.setattr(changes.sbd_unit, "START_DELAY_DROP_IN", tmp_path / "default/delay.conf")
     programs = {"sbd": SBD, "pgrep": PGREP, "systemctl": SYSTEMCTL, "test": '#!/bin/sh\n[ -e "$2" ]\n'}
     programs["wipefs"] = '#!/bin/sh\nPATH=/usr/sbin:/sbin:/usr/bin exec wipefs "$@"\n'
     programs["fence_sbd"] = '#!/bin/sh\ncat "$MACHINES/metadata"\n'
@@ -220,7 +220,7 @@ def test_missing_watchdog_does_not_disable_the_cluster_on_a_node(root: Path) -> 
 def test_a_node_without_sbd_is_named_and_nothing_is_changed(root: Path) -> None:
     (root / "beta/default/sbd").unlink()
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
-    assert "ERROR: 1: beta: cat: " in ran.err
+    assert "  beta: cat: " in ran.err
     assert "every node must be reachable and have sbd installed" in ran.err
     assert (root / "one").read_text() == ""
 
@@ -309,7 +309,7 @@ def test_health_reports_short_msgwait_and_differing_settings(root: Path) -> None
 @pytest.fixture
 def automatic(root: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The CIB file of two nodes with automatic SBD timing that detect a failure in 4 seconds."""
-    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4000, has_fence_race=True))
+    monkeypatch.setattr(timing, "read_layout", lambda _: Layout(4000, has_fence_race=True))
     run(root / "cib.xml", f"sbd device add {root}/one -y")
     fence_through(root, "one")
     for name in ("alpha", "beta"):
@@ -367,7 +367,7 @@ def test_shortened_delays_still_favour_priorities(root: Path, automatic: Path, h
     set_delays_of_version_1(root)
     if has_priority:
         run(automatic, "resource meta kill set priority 5")
-    sbd_timing.shorten_delays(ShellSession(FileBackend(str(automatic))), sbd.query_sbd_daemons(["alpha", "beta"]))
+    timing.shorten_delays(ShellSession(FileBackend(str(automatic))), sbd.query_sbd_daemons(["alpha", "beta"]))
     words = configured_after(automatic, "configure show")
     assert f"priority-fencing-delay={delay}" in words
     assert words & RACE_DELAYS == ({"priority=1"} if has_priority else set())
@@ -381,7 +381,7 @@ def test_delays_follow_msgwait_and_node_count(root: Path, automatic: Path, monke
     assert "TimeoutStartSec=136\n" in (root / "beta/default/delay.conf").read_text()
     assert "fencing-timeout=64s" in configured_after(automatic, "sbd configure watchdog-timeout=5")
     set_delays_of_version_1(root)
-    monkeypatch.setattr(sbd_timing, "_layout", lambda _: Layout(4000, has_fence_race=False))
+    monkeypatch.setattr(timing, "read_layout", lambda _: Layout(4000, has_fence_race=False))
     words = configured_after(automatic, "sbd configure watchdog-timeout=10")
     assert "fencing-timeout=64s" in words
     assert not words & RACE_DELAYS

@@ -26,7 +26,7 @@ def cluster(tmp_path, monkeypatch):
     monkeypatch.setattr(local_corosync, "reload", lambda: made.done.append("reload"))
     monkeypatch.setattr(local_corosync, "is_engine", lambda: True)
     monkeypatch.setattr("heartbeat.corosync.config_files.PROGRAM", tmp_path / "not-installed")
-    monkeypatch.setattr("crmsh.levels.cluster.copy_file", lambda *_: made.done.append("push"))
+    monkeypatch.setattr("crmsh.levels.operation.cluster_files.copy_file", lambda *_: made.done.append("push"))
     monkeypatch.setattr(LiveBackend, "client", lambda _: made)
     return made
 

@@ -1,4 +1,4 @@
-"""The checks before `crm cluster restart` and `stop`."""
+"""Refuses to restart or stop nodes if that is not safe."""
 
 from __future__ import annotations
 
@@ -6,27 +6,30 @@ from collections.abc import Sequence
 
 from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from host.corosync import local_corosync
 from host.restarting.cluster_facts import corosync_start_errors, gather
 from host.restarting.risks import restart_risks
 from ipc.system.node_name import local_node_name
+from manage.actions.procedure import (
+    ProcedureContext,
+    ProcedureError,
+)
 from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import BackendError, LiveBackend
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from manage.status.reader import read_status
 
 
-def check(session: ShellSession, nodes: Sequence[str]) -> bool:
+def check(context: ProcedureContext, nodes: Sequence[str]) -> bool:
     """Check that `nodes` (default: this node) can be restarted without losing membership, quorum or fencing.
 
-    Return True if they can, and raise CommandError if not. Return False if the cluster is unreachable from here; the
+    Return True if they can, and raise ProcedureError if not. Return False if the cluster is unreachable from here; the
     check must then be run on each of those nodes.
     """
     own, on_corosync = local_node_name(), local_corosync.is_engine()
     names = [own if is_local_node(name) else name for name in nodes] or [own]
     try:
-        facts = gather(session.backend.client())
+        facts = gather(context.backend.client())
     except (BackendError, ClientError):
         return False
     risks = restart_risks(facts, names, with_corosync=on_corosync)
@@ -34,14 +37,14 @@ def check(session: ShellSession, nodes: Sequence[str]) -> bool:
         risks += corosync_start_errors(own)
     if risks:
         text = f"restarting {', '.join(names)} is not safe, so nothing was stopped (-F restarts anyway)"
-        raise CommandError(text, tuple(f"  {risk}" for risk in dict.fromkeys(risks)))
+        raise ProcedureError(text, tuple(f"  {risk}" for risk in dict.fromkeys(risks)))
     return True
 
 
 def check_corosync_stop(nodes: Sequence[str]) -> None:
-    """Raise CommandError if `nodes` (default: this node) would keep running a resource that needs Corosync."""
+    """Raise ProcedureError if `nodes` (default: this node) would keep running a resource that needs Corosync."""
     try:
-        with Client.connect() as client:  # The session would keep its own connection, which the stop breaks.
+        with Client.connect() as client:  # A backend would keep its own connection, which the stop breaks.
             document = LiveBackend(client=client).parsed()
     except (ClientError, BackendError):
         return
@@ -50,7 +53,7 @@ def check_corosync_stop(nodes: Sequence[str]) -> None:
     for each in (inner for top in read_status(document).resources for inner in top.primitives()):
         service = services.get(base_name(each.id))
         if service and not each.managed and (hosts := [node.name for node in each.nodes if node.name in names]):
-            raise CommandError(
+            raise ProcedureError(
                 f"nothing was stopped: {service} would keep running without Corosync, and {hosts[0]} would be fenced",
                 (f"  {base_name(each.id)} is unmanaged. End maintenance first, or run 'heartbeat stop'.",),
             )

@@ -10,22 +10,34 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
+from enum import Enum, auto
 from functools import partial
 
 from msgspec import Struct
 
-from crmsh.levels.fencing import sbd_diskless, sbd_live, sbd_timing
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.framework.command_progress import wait_until_idle
-from crmsh.levels.framework.confirmations import can_prompt
+from cib.configuration import cluster_options
+from cib.tree.xml import Element
 from heartbeat.config.cluster_stack import recorded_engine
 from heartbeat.messages import Engine
 from host.install import sbd_unit
+from host.sbd import diskless, preconditions, timing
 from ipc.files.node_directories import NodeDirectories
-from manage.actions import sbd_fence_devices, shared_disks, watchdog_devices
+from manage.actions import sbd_fence_devices, shared_disks, temporary_settings, watchdog_devices
 from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.editing_node_files import change_file
-from manage.actions.run_on_nodes import command_error_text, known_nodes, put_file, run_on
+from manage.actions.editing_node_files import change_everywhere
+from manage.actions.procedure import (
+    ProcedureContext,
+    ProcedureError,
+    require_approval,
+    settle,
+)
+from manage.actions.run_on_nodes import (
+    command_error_text,
+    known_nodes,
+    put_file,
+    run_everywhere,
+    systemctl,
+)
 from manage.actions.sbd import (
     DEFAULTS,
     SbdDaemon,
@@ -41,8 +53,7 @@ from manage.actions.sbd import (
     write_disk,
 )
 from manage.actions.sbd_fence_devices import is_stopped, sbd_devices
-from manage.actions.shared_disks import outputs
-from manage.cib_backend import BackendError
+from manage.cib_backend import BackendError, read_cib
 from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from stonith.sbd import (
@@ -56,7 +67,18 @@ from stonith.sbd import (
 
 DISKS_MAX = 3
 """The maximum number of disks that sbd supports."""
-_SERVICE_S_MAX = 60.0
+_PROCEDURE = "sbd-change"
+
+
+class Outcome(Enum):
+    """The result of a change."""
+
+    CHECKED = auto()
+    """A dry run has passed the checks."""
+    UNCHANGED = auto()
+    APPLIED = auto()
+    DEFERRED = auto()
+    """The change takes effect at each node's next start."""
 
 
 class Request(Struct, frozen=True):
@@ -101,42 +123,55 @@ def _restart() -> str:
     return f"run 'systemctl restart {_engine()}' on one node at a time"
 
 
-def cluster_nodes(session: ShellSession) -> list[str]:
-    """Return the names of the cluster nodes. Raise CommandError if there are none."""
-    nodes = known_nodes(session.backend)
+def cluster_nodes(context: ProcedureContext) -> list[str]:
+    """Return the names of the cluster nodes. Raise ProcedureError if there are none."""
+    nodes = known_nodes(context.backend)
     if not nodes:
-        raise CommandError("the configuration has no nodes yet")
+        raise ProcedureError("the configuration has no nodes yet")
     return nodes
 
 
-def query_all(session: ShellSession, nodes: list[str]) -> list[SbdDaemon]:
+def query_all(nodes: list[str]) -> list[SbdDaemon]:
     """Return the state of sbd on all nodes, in preparation for changing their SBD settings.
 
-    Raise CommandError if a node cannot be queried, because that node would be left with the old settings.
+    Raise ProcedureError if a node cannot be queried, because that node would be left with the old settings.
     """
     watchers = query_sbd_daemons(nodes)
-    for watcher in watchers:
-        if watcher.problem:
-            session.error(f"{watcher.node}: {watcher.problem}")
-    if any(watcher.problem for watcher in watchers):
-        raise CommandError("nothing was changed: every node must be reachable and have sbd installed")
+    if problems := tuple(f"  {each.node}: {each.problem}" for each in watchers if each.problem):
+        raise ProcedureError("nothing was changed: every node must be reachable and have sbd installed", problems)
     return watchers
 
 
 def sharing_watchdog(daemons: list[SbdDaemon], wanted: str) -> list[str]:
     """Return the nodes whose ha.cf uses the watchdog that sbd would use. Only one process can open a watchdog."""
-    used = sbd_diskless.configured_watchdogs([each.node for each in daemons])
+    used = diskless.configured_watchdogs([each.node for each in daemons])
     return [
         each.node for each in daemons if watchdog_devices.is_same_watchdog(used[each.node], wanted or each.watchdog)
     ]
 
 
-def plan(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> Plan:
+def with_disks(disks: list[str], added: list[str]) -> Request:
+    """Return the request that adds disks to the current `disks`. Raises ProcedureError."""
+    if known := [disk for disk in added if disk in disks]:
+        raise ProcedureError(f"{', '.join(known)} is used already")
+    return Request([*disks, *added])
+
+
+def without_disks(disks: list[str], removed: list[str]) -> Request:
+    """Return the request that removes some of the current `disks`. Raises ProcedureError."""
+    if unknown := [disk for disk in removed if disk not in disks]:
+        raise ProcedureError(f"{', '.join(unknown)} is not used; sbd uses {', '.join(disks) or 'no disk'}")
+    if set(removed) == set(disks):
+        raise ProcedureError("cannot remove the last disk: run 'crm sbd purge' to disable SBD fencing")
+    return Request([disk for disk in disks if disk not in removed])
+
+
+def plan(context: ProcedureContext, daemons: list[SbdDaemon], request: Request) -> Plan:
     """Check a request and determine which disks must be written. Raises Failure, and changes nothing."""
     nodes, before, disks = [each.node for each in daemons], configured_disks(daemons), request.disks
     if not 0 < len(disks) <= DISKS_MAX:
         advice = f"the command would result in {len(disks)}" if disks else "run 'crm sbd device add DISK' to add one"
-        raise CommandError(f"sbd requires 1 to {DISKS_MAX} disks: {advice}")
+        raise ProcedureError(f"sbd requires 1 to {DISKS_MAX} disks: {advice}")
     shared_disks.require_disks(nodes, disks)
     headers = read_timeouts(reader_of(nodes), dict.fromkeys([*before, *disks]))
     timeouts = _timeouts(request, daemons, next(filter(None, headers.values()), request.initial_timeouts or DEFAULTS))
@@ -145,10 +180,10 @@ def plan(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> P
     for disk in new:
         shared_disks.require_unused(nodes, disk)
         shared_disks.require_blank(nodes, disk, only_signatures=disk not in to_write)
-    for disk in () if session.force else to_write:
+    for disk in () if context.force else to_write:
         if others := sorted({slot.node for slot in read_slots(reader_of(nodes), disk)} - set(nodes)):
             text = f"{disk} has slots for {', '.join(others)}, so rewriting it could reset the nodes of another cluster"
-            raise CommandError(f"{text}: use -F if those nodes no longer use the disk")
+            raise ProcedureError(f"{text}: use -F if those nodes no longer use the disk")
     if request.crashdump_s:
         _require_crashdump_support(nodes)
     return Plan(request, daemons, timeouts, to_write, [disk for disk in new if disk in to_write], longest_wait(headers))
@@ -167,52 +202,61 @@ def _timeouts(request: Request, daemons: list[SbdDaemon], current: Mapping[str, 
     if timeouts["msgwait"] < needed:
         dump = " plus the crash dump" if crashdump_s else ""
         text = f"a node may take {needed} s, twice its watchdog-timeout{dump}, to reset"
-        raise CommandError(f"msgwait-timeout={timeouts['msgwait']} is too short: {text}")
+        raise ProcedureError(f"msgwait-timeout={timeouts['msgwait']} is too short: {text}")
     return timeouts
 
 
 def _require_crashdump_support(nodes: list[str]) -> None:
-    metadata = outputs(nodes, [AGENT, "-o", "metadata"], f"run {AGENT}")
+    metadata = run_everywhere(nodes, [AGENT, "-o", "metadata"], f"cannot run {AGENT}")
     if unable := [node for node, text in metadata.items() if 'name="crashdump"' not in text]:
         text = f"{AGENT} on {', '.join(unable)} has no crashdump parameter"
-        raise CommandError(f"{text}: upgrade the fence agents, or see 'crm script show kdump'")
+        raise ProcedureError(f"{text}: upgrade the fence agents, or see 'crm script show kdump'")
 
 
-def confirm(session: ShellSession, planned: Plan) -> None:
-    """Ask before initialising new disks. Raise CommandError if the user declines."""
-    disks = ", ".join(planned.to_erase)
-    can_prompt(session)
-    if disks and not session.confirm(f"All data on {disks} will be lost. Continue?"):
-        raise CommandError(
-            f"all data on {disks} would be lost, so SBD was not changed: confirm at the prompt, or use -y"
-        )
+def confirm(context: ProcedureContext, planned: Plan) -> None:
+    """Ask before initialising new disks. Raise ProcedureError if the user declines."""
+    if disks := ", ".join(planned.to_erase):
+        refusal = f"all data on {disks} would be lost, so SBD was not changed"
+        require_approval(context, f"All data on {disks} will be lost. Continue?", refusal)
 
 
-def change(session: ShellSession, daemons: list[SbdDaemon], request: Request) -> None:
-    """Apply a request at once if sbd can be restarted now, and otherwise at each node's next start."""
-    planned = plan(session, daemons, request)
-    obstacle = sbd_live.obstacle(session) if all(each.watched for each in daemons) else "it is not running on all nodes"
-    if not (session.force and obstacle):
+def change(context: ProcedureContext, daemons: list[SbdDaemon], request: Request) -> Outcome:
+    """Apply a request at once if sbd can be restarted now, and otherwise at each node's next start.
+
+    The caller must have held the cluster-wide lock since it queried `daemons`.
+    """
+    planned = plan(context, daemons, request)
+    is_resumed = not _is_cluster_stopped(context) and bool(paused_devices(read_cib(context.backend)))
+    is_in_use = is_resumed or all(each.watched for each in daemons)
+    obstacle = preconditions.obstacle(context) if is_in_use else "it is not running on all nodes"
+    if not (context.force and obstacle):
         for each in daemons:
             watchdog_devices.require_watchdog([each.node], request.watchdog or each.watchdog)
         if sharing := sharing_watchdog(daemons, request.watchdog):
             text = f"ha.cf on {', '.join(sharing)} uses the watchdog that sbd needs"
-            raise CommandError(f"{text}: remove that line, or run 'crm -F cluster init sbd -s DISK' to switch to SBD")
+            raise ProcedureError(f"{text}: remove that line, or run 'crm -F cluster init sbd -s DISK' to switch to SBD")
     if obstacle:
         _check_deferral(planned, obstacle)
-    if session.dry_run:
-        session.out(f"sbd would use {', '.join(request.disks)}")
-        return
-    confirm(session, planned)
+    if context.dry_run:
+        return Outcome.CHECKED
+    confirm(context, planned)
     if obstacle:
-        _apply_at_next_start(session, planned)
-    elif _is_in_effect(planned) and not session.force:
-        _write_settings(session, planned)
-        session.out("No change in SBD configuration")
+        _apply_at_next_start(context, planned)
+        outcome = Outcome.DEFERRED
+    elif _is_in_effect(planned) and not (context.force or is_resumed):
+        _write_settings(context, planned)
+        outcome = Outcome.UNCHANGED
     else:
-        apply_now(session, planned)
-    if not _is_cluster_stopped(session):
-        sbd_timing.update(session, planned.previous_msgwait_s)
+        apply_now(context, planned)
+        outcome = Outcome.APPLIED
+    if not _is_cluster_stopped(context):
+        timing.update(context, planned.previous_msgwait_s)
+    return outcome
+
+
+def paused_devices(root: Element) -> list[str]:
+    """Return the fence devices in a CIB that an unfinished change has disabled."""
+    return temporary_settings.stopped_resources(root, _PROCEDURE)
 
 
 def _is_in_effect(planned: Plan) -> bool:
@@ -228,52 +272,56 @@ def _is_in_effect(planned: Plan) -> bool:
 def _check_deferral(planned: Plan, obstacle: str) -> None:
     before, details = configured_disks(planned.daemons), (f"  sbd cannot be restarted now, because {obstacle}.",)
     if before and not set(before) & set(planned.request.disks):
-        raise CommandError(
+        raise ProcedureError(
             f"at least one of the current disks ({', '.join(before)}) must remain, or no node could be "
             "fenced during the change: add the new disk, restart every node, then remove the old disk",
             details,
         )
     if used := [each.node for each in planned.daemons if set(each.watched) & set(planned.to_write)]:
         text = f"sbd watches {', '.join(planned.to_write)} on {', '.join(used)}, and may reset a node"
-        raise CommandError(
+        raise ProcedureError(
             f"{text} if the disk is reinitialised: stop all nodes first with 'systemctl stop {_engine()}'", details
         )
 
 
-def _apply_at_next_start(session: ShellSession, planned: Plan) -> None:
+def _apply_at_next_start(context: ProcedureContext, planned: Plan) -> None:
     disks = planned.request.disks
     if not set(configured_disks(planned.daemons)) <= set(disks):
-        _restrict_fence_devices(session, disks)
-    if _is_cluster_stopped(session):
-        session.warning("the fence devices were not adjusted: start the cluster and run 'crm cluster health sbd --fix'")
+        _restrict_fence_devices(context, disks)
+    if _is_cluster_stopped(context):
+        context.warning("the fence devices were not adjusted: start the cluster and run 'crm cluster health sbd --fix'")
     else:
-        for text in edit(session.backend, partial(_adjust_devices, planned), session.force):
-            session.info(text)
+        for text in edit(context.backend, partial(_adjust_devices, planned), context.force):
+            context.info(text)
     _write_disks(planned, disks)
-    _write_settings(session, planned)
-    session.info(f"sbd will use {', '.join(disks)} after each node is restarted: {_restart()}")
-    session.info("after the restarts, run 'crm sbd status' to check the result and see the next step")
-    _warn_about_disk_count(session, disks)
+    _write_settings(context, planned)
+    context.info(f"sbd will use {', '.join(disks)} after each node is restarted: {_restart()}")
+    context.info("after the restarts, run 'crm sbd status' to check the result and see the next step")
+    _warn_about_disk_count(context, disks)
 
 
-def _is_cluster_stopped(session: ShellSession) -> bool:
+def _is_cluster_stopped(context: ProcedureContext) -> bool:
     try:
-        session.backend.read()
+        context.backend.read()
     except BackendError:
         return True
     return False
 
 
-def apply_now(session: ShellSession, planned: Plan, *, enables_fencing: bool = False) -> None:
-    """Apply a plan and restart sbd on all nodes. The caller must have checked `sbd_live.obstacle`.
+def apply_now(context: ProcedureContext, planned: Plan, *, enables_fencing: bool = False) -> None:
+    """Apply a plan and restart sbd on all nodes. The caller must have checked `preconditions.obstacle`.
 
-    After a failure or an interruption, the fence devices stay disabled.
+    After a failure or an interruption, the fence devices stay disabled until a later run succeeds.
     """
-    disks, current = planned.request.disks, read_copy(session.backend)
-    paused = [name for name in sbd_devices(current) if not is_stopped(current, name)]
+    disks, current = planned.request.disks, read_copy(context.backend)
+    enabled = [name for name in sbd_devices(current) if not is_stopped(current, name)]
+
+    def pause(copy: WorkingCopy) -> None:
+        for name in enabled:
+            temporary_settings.stop_resource(copy, name, _PROCEDURE)
 
     def resume(copy: WorkingCopy) -> list[str]:
-        sbd_fence_devices.set_stopped(copy, paused, stopped=False)
+        temporary_settings.resume_resources(copy, _PROCEDURE)
         if enables_fencing:
             sbd_fence_devices.enable_fencing(copy)
         sbd_fence_devices.set_on_all(copy, "devices", ",".join(disks))
@@ -285,26 +333,26 @@ def apply_now(session: ShellSession, planned: Plan, *, enables_fencing: bool = F
     busy = shared_disks.with_partitions(reader, watched)
     idle = [disk for disk in disks if busy.isdisjoint(shared_disks.with_partitions(reader, [disk]))]
     _write_disks(planned, idle)
-    if paused:
-        session.info(f"disabling {', '.join(paused)} while sbd restarts")
-    edit(session.backend, lambda copy: sbd_fence_devices.set_stopped(copy, paused, stopped=True), session.force)
+    if enabled:
+        context.info(f"disabling {', '.join(enabled)} while sbd restarts")
+    edit(context.backend, pause, context.force)
     try:
-        sbd_live.wait_until_unused(session)
+        preconditions.wait_until_unused(context)
         stop_daemons(planned.nodes)
         _write_disks(planned, [disk for disk in disks if disk not in idle])
-        _write_settings(session, planned, is_unit_required=True)
+        _write_settings(context, planned, is_unit_required=True)
         start_daemons(planned.nodes, disks)
-        changes = edit(session.backend, resume, session.force)
+        changes = edit(context.backend, resume, context.force)
     except Failure as error:
         retry = shlex.join(["crm", "-F", "cluster", "init", "sbd", "-s", ";".join(disks)])
         advice = f"  SBD fencing is disabled. Fix the cause and run: {retry}"
-        raise CommandError(error.text, (*error.details, advice), error.rc) from None
-    wait_until_idle(session)
+        raise ProcedureError(error.text, (*error.details, advice), error.rc) from None
+    settle(context)
     for text in (*changes, f"sbd watches {', '.join(disks)} on {', '.join(planned.nodes)}"):
-        session.info(text)
-    if not (paused or enables_fencing):
-        session.warning("no SBD fence device is enabled: run 'crm sbd status' to see the next step")
-    _warn_about_disk_count(session, disks)
+        context.info(text)
+    if not (enabled or paused_devices(current.root) or enables_fencing):
+        context.warning("no SBD fence device is enabled: run 'crm sbd status' to see the next step")
+    _warn_about_disk_count(context, disks)
 
 
 def _adjust_devices(planned: Plan, copy: WorkingCopy) -> list[str]:
@@ -317,9 +365,9 @@ def _write_disks(planned: Plan, disks: list[str]) -> None:
     """Write the planned headers of `disks`, and check that all nodes read the same header from each."""
     for disk in disks:
         if disk in planned.to_write and (problem := write_disk(reader_of(planned.nodes), disk, planned.timeouts)):
-            raise CommandError(f"{disk} could not be written: {problem}")
+            raise ProcedureError(f"{disk} could not be written: {problem}")
         if len(set(read_uuids(planned.nodes, disk).values())) > 1:
-            raise CommandError(f"{disk} is not the same disk on all nodes: use its name in /dev/disk/by-id")
+            raise ProcedureError(f"{disk} is not the same disk on all nodes: use its name in /dev/disk/by-id")
 
 
 def _values(request: Request) -> dict[str, str]:
@@ -331,31 +379,31 @@ def _values(request: Request) -> dict[str, str]:
     return values
 
 
-def _write_settings(session: ShellSession, planned: Plan, *, is_unit_required: bool = False) -> None:
+def _write_settings(context: ProcedureContext, planned: Plan, *, is_unit_required: bool = False) -> None:
     request, nodes = planned.request, planned.nodes
 
     def edited(text: str) -> str:
         text = with_settings(text, _values(request))
         return text if request.crashdump_s is None else with_crashdump_timeout(text, request.crashdump_s)
 
-    _report_failures(session, change_file(nodes, SETTINGS, edited), f"{SETTINGS} could not be updated")
-    for ran in put_file(nodes, str(sbd_unit.DROP_IN), sbd_unit.TEXTS[_engine()].encode(), 0o644, _SERVICE_S_MAX):
+    change_everywhere(nodes, SETTINGS, edited)
+    for ran in put_file(nodes, str(sbd_unit.DROP_IN), sbd_unit.TEXTS[_engine()].encode(), 0o644):
         if ran.code:
-            session.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {command_error_text(ran)}")
+            context.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {command_error_text(ran)}")
     if is_unit_required:
-        outputs(nodes, ["systemctl", *sbd_unit.REQUIRED], "make sbd start with the node")
+        systemctl(nodes, *sbd_unit.REQUIRED)
     else:
-        _run_systemctl(session, nodes, sbd_unit.REQUIRED)
+        _run_systemctl(context, nodes, sbd_unit.REQUIRED)
 
 
-def _warn_about_disk_count(session: ShellSession, disks: list[str]) -> None:
+def _warn_about_disk_count(context: ProcedureContext, disks: list[str]) -> None:
     if len(disks) == 1:
         # Only with Pacemaker does sbd check the cluster's health before it resets a node that lost its disks.
-        session.warning(f"if {disks[0]} fails, all nodes reset themselves: use three disks to tolerate the loss of one")
+        context.warning(f"if {disks[0]} fails, all nodes reset themselves: use three disks to tolerate the loss of one")
 
 
-def _restrict_fence_devices(session: ShellSession, disks: list[str]) -> None:
-    """Restrict the fence_sbd resources to `disks`. Raise CommandError if a resource would have no disk left."""
+def _restrict_fence_devices(context: ProcedureContext, disks: list[str]) -> None:
+    """Restrict the fence_sbd resources to `disks`. Raise ProcedureError if a resource would have no disk left."""
 
     def restrict(copy: WorkingCopy) -> None:
         for name, written in sbd_devices(copy).items():
@@ -363,42 +411,47 @@ def _restrict_fence_devices(session: ShellSession, disks: list[str]) -> None:
             if not kept:
                 # The nodes may not watch the new disks yet, so a message written there would reset no node.
                 text = f"run 'crm sbd status' to see when and how to add {', '.join(disks)} to the fence device"
-                raise CommandError(f"fence device '{name}' would have no disk left: {text}")
+                raise ProcedureError(f"fence device '{name}' would have no disk left: {text}")
             copy.set_value(f"{name}.devices", ",".join(kept))
 
-    edit(session.backend, restrict, session.force)
+    edit(context.backend, restrict, context.force)
 
 
-def _run_systemctl(session: ShellSession, nodes: list[str], words: list[str]) -> None:
+def _run_systemctl(context: ProcedureContext, nodes: list[str], words: list[str]) -> None:
     """Run systemctl on the nodes to enable or disable starting sbd with the cluster."""
-    for ran in run_on(nodes, ["systemctl", *words], _SERVICE_S_MAX):
+    for ran in systemctl(nodes, *words, check=False):
         if ran.code:
-            session.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {command_error_text(ran)}")
+            context.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {command_error_text(ran)}")
 
 
-def _report_failures(session: ShellSession, problems: dict[str, str], text: str) -> None:
-    for node, problem in problems.items():
-        session.error(f"{node}: {problem}")
-    if problems:
-        raise CommandError(f"{text} on {', '.join(problems)}: fix the problem and repeat the command")
+def purge(context: ProcedureContext, nodes: list[str]) -> None:
+    """Disable SBD fencing after a confirmation, and stop sbd if that is safe now."""
+    if not context.approves("Disable SBD fencing on all nodes?"):
+        obstacle = preconditions.obstacle(context)
+        details = (f"  sbd would keep running until each node is stopped, because {obstacle}.",) if obstacle else ()
+        raise ProcedureError("nothing was changed: confirm at the prompt, or use -y", details)
+    remove(context, nodes, stops_daemons=not preconditions.obstacle(context))
+    if cluster_options(context.backend.parsed()).watchdog_timeout_ms:
+        context.info(
+            f"watchdog fencing stays enabled: to disable it, run 'crm configure property {diskless.PROPERTY}=0'"
+        )
 
 
-def remove(session: ShellSession, nodes: list[str], *, stops_daemons: bool) -> None:
+def remove(context: ProcedureContext, nodes: list[str], *, stops_daemons: bool) -> None:
     """Delete the SBD fence devices, and remove the disks from every node's settings."""
-    fencing = list(sbd_devices(read_copy(session.backend)))
-    sbd_timing.disable(session, nodes)
+    fencing = list(sbd_devices(read_copy(context.backend)))
+    timing.disable(context, nodes)
     # Delete the fence devices before the nodes stop watching the disks.
-    edit(session.backend, lambda copy: copy.delete(fencing, force=True) if fencing else None, session.force)
+    edit(context.backend, lambda copy: copy.delete(fencing, force=True) if fencing else None, context.force)
     if fencing:
-        session.info(
+        context.info(
             f"deleted: {', '.join(fencing)}; without another fence device, the resources of a failed node "
             "cannot fail over"
         )
-    problems = change_file(nodes, SETTINGS, partial(with_settings, values={"SBD_DEVICE": ""}))
-    _report_failures(session, problems, f"{SETTINGS} still lists disks")
-    _run_systemctl(session, nodes, ["disable", "sbd.service"])
+    change_everywhere(nodes, SETTINGS, partial(with_settings, values={"SBD_DEVICE": ""}))
+    _run_systemctl(context, nodes, ["disable", "sbd.service"])
     if stops_daemons:
-        sbd_live.wait_until_unused(session)
+        preconditions.wait_until_unused(context)
         stop_daemons(nodes)
     else:
-        session.info(f"sbd keeps running until each node is stopped: {_restart()}")
+        context.info(f"sbd keeps running until each node is stopped: {_restart()}")

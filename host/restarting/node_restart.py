@@ -1,0 +1,74 @@
+"""Restarts nodes and waits until they have rejoined the cluster."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from crmd.client import Client, ClientError
+from host.corosync import service_control
+from host.joining import node_service_control
+from ipc import exit_codes
+from manage.actions.procedure import ProcedureError
+from manage.cib_backend import Backend
+
+REJOIN_S_MAX = 300.0
+_CONTROLLER_S_MAX = 90.0
+"""If the local controller is silent for this long, the local node has failed to start."""
+_POLL_S = 0.25
+
+
+class NotRejoined(ProcedureError):
+    """The restarted `nodes` did not become members in time."""
+
+    def __init__(self, nodes: Sequence[str]) -> None:
+        text = f"{', '.join(nodes)} did not rejoin the cluster: run 'heartbeat status' there for the reason"
+        super().__init__(text, rc=exit_codes.TIMEOUT)
+        self.nodes = nodes
+
+
+def restart_and_wait(
+    backend: Backend,
+    nodes: Sequence[str],
+    restart: Callable[[], object],
+    is_ready: Callable[[Client], bool] = lambda client: True,
+) -> None:
+    """Call `restart`, and wait until `nodes` are members again under a DC and `is_ready` holds.
+
+    `restart` may return before other nodes have stopped, because only a new incarnation of a node counts. `backend` is
+    reconnected. Raises NotRejoined, or the error of `restart`.
+    """
+    try:
+        with Client.connect() as client:
+            before = _incarnations(client)
+    except ClientError:
+        before = {}
+    try:
+        restart()
+    finally:
+        backend.disconnect()
+    started = answered = time.monotonic()
+    missing = list(nodes)
+    while time.monotonic() < min(started + REJOIN_S_MAX, answered + _CONTROLLER_S_MAX):
+        with suppress(ClientError), Client.connect() as client:
+            now, state, answered = _incarnations(client), client.state(), time.monotonic()
+            missing = [node for node in nodes if node not in state.members or now.get(node) in (None, before.get(node))]
+            is_isolated = len(now) == 1 < len(before)
+            if not missing and not is_isolated and state.dc and is_ready(client):
+                return
+        time.sleep(_POLL_S)
+    raise NotRejoined(missing or nodes)
+
+
+def restart_local_stack(reconfigure: Callable[[], None]) -> None:
+    """Stop Pacekeeper and Corosync on this machine, call `reconfigure`, and start the node. Raises Failure."""
+    node_service_control.stop()
+    service_control.stop()
+    reconfigure()
+    node_service_control.start()
+
+
+def _incarnations(client: Client) -> dict[str, int]:
+    view = client.messaging().view
+    return {member.name: member.generation for member in view.members} if view else {}

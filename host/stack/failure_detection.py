@@ -1,0 +1,71 @@
+"""Sets the time after which a silent node is declared lost. The caller holds the cluster-wide lock."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.corosync import timeouts
+from host.corosync.config_rollout import Rollout
+from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
+from manage.actions.heartbeat_timing import missing_ms, propose, set_times, times_of
+from manage.actions.procedure import (
+    ProcedureContext,
+    ProcedureError,
+)
+
+
+class NewTimeout(Struct, frozen=True):
+    """The timeout that the nodes now use, or would use after a dry run."""
+
+    nodes: list[str]
+    timeout_ms: int
+
+
+def set_deadtime(context: ProcedureContext, given_ms: int | None) -> NewTimeout:
+    """Set the deadtime of the native stack, by default to the proposed value. Raises Failure or ClientError."""
+    client = context.backend.client()
+    nodes, off = times_of(client)
+    if off:
+        text = (
+            f"timing: offline nodes ({', '.join(off)}) would rejoin with different timeouts and be declared "
+            "lost repeatedly"
+        )
+        raise ProcedureError(
+            text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
+        )
+    proposal = propose(nodes)
+    deadtime_ms = proposal.deadtime_ms if given_ms is None else given_ms
+    is_shorter = deadtime_ms < max(times.deadtime_ms for times in nodes.values())
+    if (given_ms is None or (is_shorter and not context.force)) and missing_ms(nodes):
+        text = (
+            "timing: some nodes have less than one hour of heartbeat measurements: run 'crm cluster "
+            "timing' to start measuring or see the progress"
+        )
+        raise ProcedureError(text, ("to set a value without measurements, run 'crm -F cluster timing set DEADTIME'",))
+    if is_shorter and deadtime_ms < proposal.deadtime_ms and not context.force:
+        text = f"timing: {deadtime_ms}ms is not safe, expected {proposal.deadtime_ms}ms or more: {proposal.why}"
+        raise ProcedureError(text, ("use 'crm -F' to set it anyway",))
+    if not context.dry_run:
+        set_times(client, nodes, deadtime_ms)
+    return NewTimeout(list(nodes), deadtime_ms)
+
+
+def set_token(context: ProcedureContext, token_ms: int) -> NewTimeout:
+    """Set Corosync's token timeout. Raises Failure."""
+    rollout = Rollout(context.backend.client(), force=context.force)
+    if rollout.off:
+        text = f"timing: offline nodes ({', '.join(rollout.off)}) would rejoin with a different token timeout"
+        raise ProcedureError(
+            text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
+        )
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
+    if config is not None and config.watchdog and (old := rollout.with_fixed_watchdog):
+        text = (
+            f"timing: the Pacekeeper version on {', '.join(old)} or on the DC is too old to change the watchdog timeout"
+        )
+        raise ProcedureError(text, ("  Upgrade all nodes first.",))
+    rollout.change(lambda text: timeouts.with_token(text, token_ms), trial=context.dry_run)
+    return NewTimeout(list(rollout.rings), token_ms)

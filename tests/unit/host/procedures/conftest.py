@@ -1,0 +1,26 @@
+import pytest
+
+from host.joining import node_service_control
+from lab.simulator.fence_devices import METADATA
+from tests.unit.fake_nodes import FakeNodes
+
+
+@pytest.fixture
+def make_nodes(monkeypatch, tmp_path):
+    """Return a function that creates fake nodes with systemd and an ha.cf."""
+
+    monkeypatch.setitem(METADATA, "fence_sbd", METADATA["fence_sim"])
+
+    def make(*lines, engine="heartbeat", names=("n1", "n2")):
+        nodes = FakeNodes(monkeypatch, tmp_path, *lines, names=names)
+        nodes.engine = engine
+        text = "engine corosync\n" if engine == "corosync" else f"node {' '.join(names)}\nbcast eth0\ndeadtime 4\n"
+        for name in names:
+            nodes.write(name, nodes.directories.config / "ha.cf", text)
+        nodes.on(r"\|\| cat .*ha.cf$", lambda call: nodes.path(call.node, call.words[-1]).read_text())
+        monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(tmp_path / "corosync.conf"))
+        monkeypatch.setattr(node_service_control, "SYSTEMD", tmp_path)
+        monkeypatch.setattr(node_service_control, "claim_unit", lambda: None)
+        return nodes
+
+    return make
