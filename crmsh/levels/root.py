@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework.command_framework import Command, Level, commands
+from crmsh.levels.framework.shared_syntax import STATUS_OPTIONS
 from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
@@ -15,27 +16,6 @@ else:
     console = on_demand("crmsh.levels.setup.console")
     root_commands = on_demand("crmsh.levels.root_commands")
     report_arguments = on_demand("crmsh.shell.report_arguments")
-
-STATUS_OPTIONS = {
-    "bynode": "-n",
-    "inactive": "-r",
-    "ops": "-o",
-    "timing": "-t",
-    "failcounts": "-f",
-    "verbose": "-V",
-    "quiet": "-Q",
-    "html": "--output-as=html",
-    "xml": "--output-as=xml",
-    "json": "--output-as=json",
-    "simple": "-s",
-    "tickets": "-c",
-    "noheaders": "-D",
-    "detail": "-R",
-    "brief": "-b",
-    "full": "-ncrft",
-    "services": "--include=services",
-}
-"""Maps the arguments of `status` to crm_mon options."""
 
 
 LEVEL = Level(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.root import STATUS_OPTIONS
+from crmsh.levels.framework.shared_syntax import STATUS_OPTIONS
 from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import did_you_mean

@@ -9,8 +9,10 @@ from tests.run import CODE, ROOT
 def imports_of(node, with_types):
     for child in ast.iter_child_nodes(node):
         if not with_types and isinstance(child, ast.If) and ast.unparse(child.test) == "TYPE_CHECKING":
-            continue
-        if isinstance(child, ast.Import):
+            yield from imports_of(ast.Module(child.orelse, []), with_types)
+        elif isinstance(child, ast.Call) and getattr(child.func, "id", "") == "on_demand":
+            yield child.args[0].value
+        elif isinstance(child, ast.Import):
             yield from (alias.name for alias in child.names)
         elif isinstance(child, ast.ImportFrom):
             yield child.module
@@ -28,6 +30,7 @@ def import_graph(packages, with_types=False):
 def test_no_import_cycle_exists_at_run_time():
     graph = import_graph({*CODE, "bench"} - {"tests"})
     assert "crmd.local_member" in graph["crmd.controller"]
+    assert "cib.operations" in graph["manage.cib_backend"], "imports on demand count too"
     TopologicalSorter(graph).prepare()  # raises CycleError with the modules in the cycle
 
 

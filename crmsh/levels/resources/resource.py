@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.levels.framework.command_framework import Command, Level, commands
+from crmsh.levels.framework.shared_syntax import SECRET_USAGE
 from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
@@ -28,7 +29,6 @@ else:
     resource_failures = on_demand("crmsh.levels.resources.resource_failures")
     value_completion = on_demand("crmsh.shell.value_completion")
 
-SECRET_USAGE = "secret RSC {set PARAM [VALUE]|{store|stash|unstash|delete|show|check} PARAM}"
 _OPERATIONS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from"
 
 

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.resources.resource import SECRET_USAGE
+from crmsh.levels.framework.shared_syntax import SECRET_USAGE
 from crmsh.levels.setup.remote_administration import ask_secret
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
