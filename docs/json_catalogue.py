@@ -21,7 +21,15 @@ from crmsh.levels.configuration import (
 )
 from crmsh.levels.fencing import fencing_wizard, sbd
 from crmsh.levels.framework.json_documents import Diff, Files, Names, Settings, Text, Value
-from crmsh.levels.operation import alert, cluster_check, cluster_drill_random, cluster_health, node
+from crmsh.levels.operation import (
+    alert,
+    cluster_check,
+    cluster_drill_random,
+    cluster_files,
+    cluster_health,
+    cluster_services,
+    node,
+)
 from crmsh.levels.resources import ra, resource_failures, resource_reload, resource_secrets, resource_status
 from crmsh.levels.setup import console_service, remote_administration, unattended_setup
 from crmsh.levels.stack import corosync, corosync_link, timing_documents
@@ -63,13 +71,13 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
     ("cluster add", unattended_setup.JoinCommand, ""),
     ("cluster backup", Files, "with `--dry-run`"),
     ("cluster check", cluster_check.CheckFindings, ""),
-    ("cluster copy, cluster run, corosync push", cluster.NodeResults, ""),
+    ("cluster copy, cluster run, corosync push", cluster_services.NodeResults, ""),
     (
         "cluster disable, cluster enable, cluster restart, cluster start, cluster stop",
-        cluster.NodeResults,
+        cluster_services.NodeResults,
         "with nodes or `--all`",
     ),
-    ("cluster diff, corosync diff", cluster.FileComparisons, ""),
+    ("cluster diff, corosync diff", cluster_files.FileComparisons, ""),
     ("cluster rolling-restart", Progress, ""),
     ("cluster drill", Forecast, "without nodes"),
     ("cluster drill", Loss, "with nodes"),

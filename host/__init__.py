@@ -10,7 +10,9 @@
 | `backups` | backs up a cluster to one file and restores it on new machines |
 | `corosync` | configures and controls Corosync |
 | `health` | checks the health of the cluster and its machines |
-| `restarting` | checks whether a node can be restarted safely |
+| `restarting` | starts, stops and restarts nodes, and checks whether that is safe |
+| `sbd` | sets up and changes SBD and watchdog fencing |
+| `stack` | changes the cluster stack and its links, timeouts, keys and quorum device |
 | `rolling_restart` | updates and restarts or reboots the nodes, one at a time |
 | `commands` | lists the installed commands |
 """

@@ -7,10 +7,12 @@ import time
 from msgspec.structs import replace
 
 from crmd.client import ClientError
+from host.health.corosync_transport import about_local_transport
 from host.health.database_replication import about_replication
 from host.health.fence_test_findings import about_last_test
 from host.health.node_consistency import about_stalls, compare, refused_nodes
 from host.health.node_inspection import about_surroundings
+from host.health.sbd_findings import with_sbd_findings
 from host.joining.host_facts import addresses_of
 from ipc import exit_codes
 from manage.actions.fence_device_checks import last_test
@@ -38,7 +40,7 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> lis
         return [not_run(NO_DC)]
     found = _about_machines(backend)
     if status.summary.fencing_enabled:
-        found += about_last_test(backend.parsed(), last_test(backend))
+        found += with_sbd_findings(backend, about_last_test(backend.parsed(), last_test(backend)))
     found += about_replication(status, data)
     passed = Finding.of(
         WELL, "surroundings.ok", "no conflicting systemd units, processes or addresses, and no full disks"
@@ -62,6 +64,7 @@ def _about_machines(backend: Backend) -> list[Finding]:
         for finding in aspect.findings
     ]
     found += about_stalls(answer.members)
+    found += about_local_transport()
     if answer.off:
         found.append(_not_checked(listed(list(answer.off)), "only online nodes can be checked"))
     return [

@@ -6,10 +6,10 @@ from crmsh.levels.framework.command_framework import YES, CommandError, ShellSes
 from crmsh.levels.framework.confirmations import FORCE
 from crmsh.levels.setup.setup_options import QUIET
 from crmsh.levels.setup.unattended_setup import IF_NEEDED
-from crmsh.levels.stack import cluster_qdevice
 from host.joining.machine_setup import reject_on_remote_node
 from host.setup.machine_state import SetupResult
 from host.setup.removal import remove_nodes
+from host.stack import qdevice_setup
 
 _NAMES_FOLLOW = ("-c", "--cluster-node")
 """crmsh's option for naming the node, accepted for compatibility."""
@@ -42,7 +42,7 @@ def _remove_named(session: ShellSession, arguments: list[str]) -> None:
             raise CommandError(f"remove: {_DEVICE} takes no node")
         if IF_NEEDED in options or is_off:
             raise CommandError(f"remove: {_POWERED_OFF if is_off else IF_NEEDED} applies only to nodes")
-        cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
+        qdevice_setup.remove(session, agreed=force or any(option in YES for option in options))
         session.report(SetupResult("changed"))
         return
     if not names or not all(map(str.strip, names)):
