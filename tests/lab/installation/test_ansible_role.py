@@ -91,9 +91,7 @@ def reject_incomplete_runs(site: Site, create: str) -> None:
     play(site, f"{create} --limit node1", changed=0, error="a cluster may be running on node2, node3")
     closed_port = """-e '{"ansible_port": "{{ 22 if inventory_hostname == \\"node1\\" else 9 }}"}'"""
     play(site, f"{create} {closed_port}", changed=0, error="a cluster may be running", unreachable=2)
-    play(
-        site, f"{create} {closed_port.replace('==', '!=')} -e '{{pacekeeper_secrets: {{}}}}'", changed=0, unreachable=1
-    )
+    play(site, f"{create} {closed_port.replace('==', '!=')}", changed=0, unreachable=1)
     play(site, create, changed=0, error="add node1 to pacekeeper_replace")
     assert "state: new" in site.do("pacekeeper crm cluster info", "node1")
 
@@ -105,8 +103,9 @@ def replace_first_node(site: Site) -> None:
 
 def remove_node_and_reject_its_own_cluster(site: Site, create: str) -> None:
     site.do("sed /node3/d inventory.ini >two.ini", CONTROL)
-    variables = "{pacekeeper_remove: [node3], pacekeeper_apply_options: [--wait, --stop-removed]}"
-    play(site, f"ansible-playbook -i two.ini site.yml -e '{variables}'", changed=2)
+    play(
+        site, block("ansible.md", "the inventory lacks it").text.strip().replace("inventory.ini", "two.ini"), changed=2
+    )
     site.says("pacekeeper crm cluster info", "state: removed", on="node3")
     site.wait("node3 has finished leaving", lambda: not site.ask("pgrep -f '[f]arewell'", "node3"))
     site.do("pacekeeper crm cluster init -y -n shop", "node3")
@@ -145,3 +144,54 @@ def test_role_names_the_nodes() -> None:
         play(site, create, changed=5)
         site.wait_online(*NODES)
         play(site, f"{create} --limit node1 -e pacekeeper_node_name=other", changed=0, error="already the node node1")
+
+
+def deploy_while_node3_is_down(site: Site, run: str) -> None:
+    site.power_off("node3")
+    site.do("rm -rf .ansible/cp", CONTROL)
+    site.do("crm configure property stonith-enabled=false")
+    play(site, run, changed=1, unreachable=1)
+    assert "stonith-enabled" not in site.do("crm configure show")
+    play(site, f"{run} --limit '!node3' -e bmc_password=/lab/./power", changed=1)
+    site.boot("node3")
+    site.wait_online(*NODES)
+    site.says("cat /var/lib/pacekeeper/secrets/fence-node1/socket", "/lab/./power", on="node3")
+
+
+def lose_node3_with_its_fence_device(site: Site) -> None:
+    site.do("crm -w resource move vip node3; crm -w resource clear vip")
+    site.do("crm resource secret fence-node3 set socket /lab/missing")
+    site.power_cut("node3")
+    site.says("crm_mon -1", "node3: UNCLEAN")
+
+
+@pytest.mark.long(seconds=240, watches=WATCHED)
+@pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
+def test_role_works_in_a_degraded_cluster(engine: str) -> None:
+    remove = block("ansible.md", "the inventory lacks it").text.strip()
+    remove_dead = block("ansible.md", "its services may run twice").text.strip()
+    packages = ("ansible-core", "openssh-server", *(["corosync"] if engine == "corosync" else []))
+    with machines(4, packages=packages) as site:
+        prepare(site, engine)
+        play(site, block("ansible.md", "for the first run only").text.strip(), changed=5)
+        deploy_while_node3_is_down(site, block("ansible.md", "A normal run").text.strip())
+
+        lose_node3_with_its_fence_device(site)
+        site.do("sed -i /node3/d inventory.ini", CONTROL)
+        permissive = "-e '{pacekeeper_apply_options: [--stop-removed]}'"
+        play(site, f"{remove} {permissive}", changed=0, error="add node3 to pacekeeper_powered_off")
+        assert "primitive fence-node3" in site.do("crm configure show")
+        play(site, remove_dead, changed=3)
+        assert "node3" not in site.do("crm configure show")
+        site.wait_running("vip", but_on="node3")
+
+        site.do("crm configure location home vip 100: node2")
+        site.wait_running("vip", but_on="node1")
+        site.do("sed -i /node2/d inventory.ini", CONTROL)
+        play(site, remove_dead.replace("node3", "node2"), changed=0, error="it is a member")
+        remove = remove.replace("node3", "node2")
+        play(site, f"{remove} --check", changed=2)
+        play(site, remove, changed=2)
+        play(site, remove, changed=0)
+        assert "node2" not in site.do("crm configure show")
+        assert site.where("vip") == ["node1"]

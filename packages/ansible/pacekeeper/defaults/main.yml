@@ -7,6 +7,7 @@ pacekeeper_node_name: ""
 pacekeeper_standby: false
 pacekeeper_replace: []
 pacekeeper_remove: []
+pacekeeper_powered_off: []
 pacekeeper_configuration: ""
 pacekeeper_apply_options: [--wait]
 pacekeeper_secrets: {}

@@ -12,6 +12,11 @@
   ansible.builtin.include_tasks: verify.yml
   when: _pacekeeper_quorate != []
 
+# If a removal fails, the node must still have its fence device, and no new node may be waiting for one.
+- name: Remove the listed nodes
+  ansible.builtin.include_tasks: remove.yml
+  when: _pacekeeper_quorate != [] and pacekeeper_remove != []
+
 # One at a time, because firewalls usually open only the first invitation port.
 - name: Add the missing nodes
   ansible.builtin.include_tasks: join.yml
@@ -34,15 +39,12 @@
       loop: "{{ pacekeeper_secrets | list }}"
 
     - name: Apply the configuration
+      vars:
+        # Check mode has not removed the nodes, so their fence devices are still in use.
+        _pacekeeper_assumed: "{{ ['--stop-removed'] if pacekeeper_remove | intersect(_pacekeeper_machine.nodes) else [] }}"
       pacekeeper_crm:
         command: "{{ ['configure', 'apply'] + pacekeeper_apply_options + ['-'] }}"
-        check_command: "{{ ['configure', 'apply', '--check'] + pacekeeper_apply_options + ['-'] }}"
+        check_command: "{{ ['configure', 'apply', '--check'] + _pacekeeper_assumed + pacekeeper_apply_options + ['-'] }}"
         stdin: "{{ lookup('ansible.builtin.template', pacekeeper_configuration, convert_data=false) | string }}"
       when: pacekeeper_configuration != ""
       register: pacekeeper_applied
-
-    - name: Remove nodes
-      pacekeeper_crm:
-        command: "{{ ['cluster', 'remove', '-y', '--if-needed'] + pacekeeper_remove }}"
-        check_command: "{{ ['--dry-run', 'cluster', 'remove', '--if-needed'] + pacekeeper_remove }}"
-      when: pacekeeper_remove != []

@@ -5,6 +5,7 @@
       - inventory_hostname in _pacekeeper_hosts
       - pacekeeper_cluster_name is defined
       - pacekeeper_replace is not string and pacekeeper_remove is not string
+      - pacekeeper_powered_off is not string and pacekeeper_powered_off is subset(pacekeeper_remove)
       - pacekeeper_secrets | reject('match', '[^/]+/[^/]+$') | list == []
       - pacekeeper_secrets.values() | reject('string') | list == []
       - pacekeeper_secrets.values() | select('search', '\\n') | list == []

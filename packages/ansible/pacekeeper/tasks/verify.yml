@@ -22,6 +22,14 @@
       The cluster on {{ inventory_hostname }} does not include all of {{ _pacekeeper_unseen | sort | join(', ') }},
       so another cluster may be running there. Nothing was changed. Include these hosts in the run.
 
+- name: Require the nodes to remove to be outside the group
+  ansible.builtin.assert:
+    quiet: true
+    that: _pacekeeper_unseen | length <= _pacekeeper_machine.nodes | difference(_pacekeeper_names + pacekeeper_remove) | length
+    fail_msg: >-
+      A node in pacekeeper_remove is still in the group {{ pacekeeper_group }}. Nothing was changed.
+      Delete its host from the group.
+
 - name: Require permission to replace nodes
   ansible.builtin.assert:
     quiet: true
