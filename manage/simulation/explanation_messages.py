@@ -119,7 +119,7 @@ _OBSTACLES = {
         "{node} does not have enough free capacity ({detail})",
         "Move other resources away, or raise the capacity of {node}",
     ),
-    "clone-full": ("{node} already runs {detail} (clone-node-max of {subject})", "Raise clone-node-max of {subject}"),
+    "clone-full": ("{node} already runs {detail} (clone-node-max of {subject})", ""),
     "clone-taken": ("another instance of {subject} was assigned to {node}", ""),
     "apart": (
         "it must not run on the same node as {subject} (colocation {constraint})",
@@ -153,6 +153,8 @@ _OBSTACLES = {
     "bundle": ("it belongs to bundle {subject}", ""),
     "unmanaged": ("it is not managed", ""),
 }
+
+_AGENT_DECIDES = "If this persists, look for the agent's reason in the log. Setting the score manually can lose data"
 
 _CAUSES = {
     "only-node": ("no other node can run it", ""),
@@ -252,7 +254,7 @@ _CAUSES = {
         "Show the reason [crm explain|{subject}]",
     ),
     "no-usable-node": ("no node can run it", ""),
-    "no-node": ("{subject} is not assigned to any node", "Show the reason [crm explain|{subject}]"),
+    "no-node": ("{member}{subject} is not assigned to any node", "Show the reason [crm explain|{subject}]"),
     "blocked-by": ("it needs the {task} of {subject}{constraint_by}, which is blocked", ""),
     "blocked-by-point": ("{detail} is blocked, because too few of the actions that must precede it can run", ""),
     "unrunnable": ("the action cannot currently run on its assigned node", ""),
@@ -261,13 +263,17 @@ _CAUSES = {
     "definition-changed": ("its parameters were changed", ""),
     "reload": ("only parameters that its agent can reload without a restart were changed", ""),
     "promoted": ("its promotion score is {detail}{others}", ""),
-    "promotion-banned": ("a constraint or a colocated resource prevents its promotion (score {detail})", ""),
-    "promotion-negative": (
-        "its promotion score is {detail}: its agent has not set a score of 0 or more on {node}",
-        "Check the attribute master-{subject} of {node}",
+    "promotion-banned": ("its promotion score on {node} is {detail} after applying constraint {constraint}", ""),
+    "promotion-refused": (
+        "its agent does not allow a promotion on {node} (master-{subject} is {detail}{evidence})",
+        _AGENT_DECIDES,
     ),
+    "promotion-negative": ("its agent has set no promotion score on {node} (master-{subject})", _AGENT_DECIDES),
     "promotion-lower": ("its promotion score is {detail}, and {subject} is promoted", ""),
-    "promotion-none": ("promoted-max or the state of its node prevents its promotion (promotion score {detail})", ""),
+    "promotion-none": ("the scheduler did not select it (promotion score {detail})", ""),
+    "promotion-max": ("promoted-max of {subject} is 0", ""),
+    "promotion-unmanaged": ("the cluster does not manage it at present", ""),
+    "promotion-target-role": ("its target-role is Unpromoted", "Allow the promotion [crm resource promote|{subject}]"),
     "promotion-ticket": (
         "ticket {subject} is not granted here (constraint {constraint})",
         "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
@@ -396,7 +402,7 @@ def remedy(reason: Reason, identifier: str) -> Remedy | None:
     if reason.kind in ("standby", "maintenance-mode") and reason.detail:
         return owner_advice(StateOwner(Procedure(reason.detail), reason.subject))
     text = next((table[reason.kind][1] for table in (_CAUSES, _OBSTACLES) if reason.kind in table), "")
-    if not text:
+    if not text or (reason.kind == "with-elsewhere" and not reason.constraint):  # A group moves only as a whole.
         return None
     instruction, _, command = text.removesuffix("]").partition(" [")
     words = filter(None, (_fill(word, reason, identifier) for word in command.split("|")))
@@ -445,7 +451,9 @@ def _fill(text: str, reason: Reason, identifier: str) -> str:
         constraint_by=f" (constraint {constraint})" if constraint else "",
         said=f": {reason.detail}" if reason.detail else "",
         words=f": {reason.said}" if reason.said else "",
+        member=f"{reason.detail} of " if reason.detail else "",
+        evidence=f", {reason.said}" if reason.said else "",
         # An infinite fail count is not a number of failures, so omit it.
         often="" if "INFINITY" in reason.detail else f" ({reason.detail}, which reaches its migration-threshold)",
-        others=f", the highest (others: {reason.subject})" if reason.subject else "",
+        others=f" (others: {reason.subject})" if reason.subject else "",
     )

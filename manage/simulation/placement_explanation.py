@@ -1,6 +1,7 @@
 """Format the explanation of a resource's placement for `crm explain` and `crm_simulate --explain`.
 
-The first line gives the answer, followed by any advice. The details for each node and action come last.
+The first line gives the answer, followed by any advice. The details for each node and action come last. A group,
+clone or bundle is explained as a whole, without the reasons that only tie its parts to each other.
 """
 
 from __future__ import annotations
@@ -23,6 +24,21 @@ from pengine.working_set.cluster_model import Cluster
 _FAILURES = frozenset({"migration-threshold", "failed-there", "not-installed", "hard-error", "stop-failure"})
 """The reason types that a resource cleanup removes."""
 _HISTORY_REASONS = _FAILURES | {"masked-probe-failure"}
+_SAME_ON_NODES = _HISTORY_REASONS | {"promotion-refused", "promotion-negative", "promotion-banned", "with-elsewhere"}
+"""The reason types whose message can name several nodes."""
+_OCCUPIED = ("clone-full", "clone-taken")
+_TIES = frozenset(
+    {"follows", "follows-group", "with-nowhere", "with-elsewhere", "dependent", "blocked-by", "no-node", "required",
+     "container", "unconnected"}
+)  # fmt: skip
+"""The reason types that tie a resource to their subject."""
+_CHANGES = ("demote", "migrate_to", "migrate_from", "stop", "start", "reload-agent", "promote")
+_OBVIOUS = frozenset(
+    {"to-be-started", "to-be-stopped", "to-be-promoted", "to-be-demoted", "moves-here", "live-migration",
+     "clear_failcount"}
+)  # fmt: skip
+"""The reasons for an action that only restate the action."""
+_ADVICE = "To change it: "
 _UNCLEAN = ("unclean", "unclean-fenced")
 
 _VERDICTS = {
@@ -75,47 +91,122 @@ def with_claims(explanation: Explanation, notices: Notices) -> ExplainedPlacemen
 
 
 def text_lines(explanation: Explanation) -> list[str]:
-    """Return the lines of an explanation."""
+    """Return the lines of an explanation. Each piece of advice appears once."""
+    if not explanation.parts:
+        return [f"{explanation.id} is stopped because it has no members or instances."]
+    # The scheduler adds a removed instance for each probe result that exceeds clone-max.
+    real = [each for each in explanation.parts if each.current or each.causes != [Reason("removed", each.id)]]
+    explanation = replace(explanation, parts=real or explanation.parts)
     if explanation.node is not None:
-        return _single_node_lines(explanation)
-    lines: list[str] = []
-    if len(explanation.parts) == 1 and not explanation.actions:
-        return _part_lines(explanation.parts[0])
-    lines.append(_summary(explanation))
-    for part in explanation.parts:
-        lines += ["", *_part_lines(part)]
-    if explanation.actions:
-        lines += ["", f"Actions of {explanation.id} itself:"]
-        for action in explanation.actions:
-            lines += _action_lines(action, explanation.id)
-    return lines
+        lines = _single_node_lines(explanation)
+    elif len(explanation.parts) == 1:
+        lines = _part_lines(explanation.parts[0])
+    else:
+        lines = _collective_lines(explanation)
+    first = {line.strip(): number for number, line in reversed(list(enumerate(lines)))}
+    return [line for number, line in enumerate(lines) if _ADVICE not in line or first[line.strip()] == number]
 
 
-def _summary(explanation: Explanation) -> str:
-    """Return a one-line summary of where the members of a group, clone or bundle run."""
-    parts = explanation.parts
-    places: dict[str, list[str]] = {}
-    missing = []
-    for part in parts:
-        target = part.destination
-        if target is None:
-            missing.append(part.id)
-            continue
-        role = f" ({part.role})" if part.role in ("Promoted", "Unpromoted") else ""
-        places.setdefault(target, []).append(part.id + role)
+def _collective_lines(explanation: Explanation) -> list[str]:
+    """Explain a group, clone or bundle: the answer, the parts that add a reason, the nodes and the actions."""
+    name, parts = explanation.id, explanation.parts
+    inner = {each.id for each in parts}
+    summary, stated = _summary(explanation)
     decisive = explanation.decisive_part
-    if not places:
-        return f"{explanation.id} is stopped because {describe_causes(decisive)}"
-    where = "; ".join(f"{node}: {', '.join(names)}" for node, names in places.items())
-    text = f"{explanation.id} is placed on {where}"
-    if missing:
-        text += f"; not running: {', '.join(missing)}"
-    if decisive.destination is None and decisive.failure is not None:
+    lines = [f"{summary}.", *_retry_lines(decisive), *_remedies(_anywhere(_external(stated, inner)), name, "  ")]
+    for part in parts:
+        new = [each for each in _external(part.causes, inner) if each not in stated]
+        if (
+            new
+            and part.verdict not in ("stays", "promotes", "demotes")
+            and (part.verdict != "starts" or explanation.kind == "group")
+        ):
+            lines += [f"{_headline(part)}.", *_remedies(_anywhere(new), part.id, "  ")]
+            stated += new
+    for part in parts:
+        if part.promotion is not None and part.promotion not in stated:
+            lines += _promotion_lines(part, f"{part.id} on {part.target}")
+    lines += _ignored_lines(parts)
+    if explanation.kind == "group":
+        lines += _score_lines(parts[0].nodes, name, stated)
+        stated += [each for view in parts[0].nodes for each in view.obstacles]
+    used = {each.destination for each in parts}
+    for part in parts:
+        obstacles = [each for view in part.nodes if view.node not in used for each in view.obstacles]
+        for reason in _external(_without_duplicates(obstacles), inner):
+            if reason not in stated and replace(reason, node="") not in stated:
+                lines += [
+                    f"  Not usable for {part.id}: {_on_node(reason, part.id)}",
+                    *_remedies([reason], name, "    "),
+                ]
+                stated.append(reason)
+    return [
+        *lines,
+        *_plan_lines(explanation),
+        f"For details, explain one member or instance, such as {decisive.id}.",
+    ]
+
+
+def _external(reasons: list[Reason], inner: set[str]) -> list[Reason]:
+    """Omit the reasons that only refer to another part of the same resource. `inner` has the IDs of all parts."""
+    return [
+        each
+        for each in reasons
+        if each.kind not in (*_OCCUPIED, "no-usable-node") and not (each.kind in _TIES and each.subject in inner)
+    ]
+
+
+def _summary(explanation: Explanation) -> tuple[str, list[Reason]]:
+    """Return the answer for a group, clone or bundle, and the reasons that it states."""
+    name, parts, decisive = explanation.id, explanation.parts, explanation.decisive_part
+    placed = [each for each in parts if each.destination is not None]
+    if not placed and decisive.failure is not None:
+        return f"{name} cannot run: {_headline(decisive)}", list(decisive.causes)
+    if not placed:
+        current = list(dict.fromkeys(node for each in parts for node in each.current))
+        return _headline(replace(decisive, id=name, current=current)), list(decisive.causes)
+    if explanation.kind == "group" and len({(each.verdict, each.target, *each.current) for each in parts}) == 1:
+        return _headline(replace(parts[0], id=name)), list(parts[0].causes)
+    stated = [each.promotion for each in placed if each.promotion is not None]
+    if stated and all(each.role != "Promoted" for each in placed):
+        verb = "will not be" if any(each.verdict != "stays" for each in placed) else "is not"
+        text = f"{name} {verb} promoted on any node because {describe_by_node(stated, name)}"
+    else:
+        text, stated = _places(explanation), []
+    if decisive.destination is None and (decisive.failure is not None or explanation.kind == "group"):
         text += f". {_headline(decisive)}"
-    current = (view for part in parts for view in part.nodes if view.current)
-    if lost := dict.fromkeys(view.node for view in current for each in view.obstacles if each.kind in _UNCLEAN):
+        stated += decisive.causes
+    current_nodes = (view for part in parts for view in part.nodes if view.current)
+    if lost := dict.fromkeys(view.node for view in current_nodes for each in view.obstacles if each.kind in _UNCLEAN):
         text += f". Recovery waits for the fencing of {', '.join(lost)}"
-    return text
+    return text, stated
+
+
+def _places(explanation: Explanation) -> str:
+    places: dict[str | None, list[str]] = {}
+    for part in explanation.parts:
+        is_promoted = part.role == "Promoted" and part.destination is not None
+        places.setdefault(part.destination, []).append(f"{part.id} (Promoted)" if is_promoted else part.id)
+    missing = places.pop(None, [])
+    where = "; ".join(f"{node}: {', '.join(names)}" for node, names in places.items())
+    return f"{explanation.id} is placed on {where}" + (f"; not running: {', '.join(missing)}" if missing else "")
+
+
+def _plan_lines(explanation: Explanation) -> list[str]:
+    """Return one line for each kind of action and node, and the outside actions that the plan waits for."""
+    actions = [each for part in explanation.parts for each in part.actions if each.task in _CHANGES]
+    together: dict[tuple[bool, str, str | None], list[str]] = {}
+    for each in sorted(actions, key=lambda each: _CHANGES.index(each.task)):
+        together.setdefault((bool(each.impossible), each.task, each.node), []).append(each.resource)
+    lines = [
+        f"  {'Blocked' if is_blocked else 'Planned'}: {_action_name(task, ', '.join(names), node, 0)}"
+        for (is_blocked, task, node), names in together.items()
+        if node is not None
+    ]
+    actions += explanation.actions
+    inner = {*(each.id for each in explanation.parts), *(each.resource for each in actions), None}
+    waits = (wait for each in actions for wait in each.waits if wait.task == "stonith" or wait.resource not in inner)
+    return [*lines, *dict.fromkeys(f"  Waits for: {_wait_text(wait)}" for wait in waits if wait.task != "monitor")]
 
 
 def _headline(part: PartView) -> str:
@@ -156,9 +247,11 @@ def _merge_across_nodes(reasons: list[Reason]) -> list[Reason]:
     """Merge identical failures on several nodes into one reason that lists those nodes."""
     found: dict[bytes, Reason] = {}
     for reason in reasons:
-        key = encode(replace(reason, node="") if reason.kind in _HISTORY_REASONS else reason)
+        key = encode(replace(reason, node="") if reason.kind in _SAME_ON_NODES else reason)
         known = found.get(key)
-        found[key] = reason if known is None else replace(reason, node=f"{known.node}, {reason.node}")
+        found[key] = (
+            reason if known is None or known == reason else replace(reason, node=f"{known.node}, {reason.node}")
+        )
     return list(found.values())
 
 
@@ -169,18 +262,32 @@ def _on_node(reason: Reason, identifier: str) -> str:
 
 def _part_lines(part: PartView) -> list[str]:
     lines = [f"{_headline(part)}.", *_retry_lines(part)]
-    if part.promotion is not None and part.verdict not in ("promotes", "demotes"):
-        does = "It is promoted" if part.role == "Promoted" else "It is not promoted"
-        lines.append(f"{does} because {cause(part.promotion, part.id)}.")
-    if part.promotion is not None:
-        lines += _remedies([part.promotion], part.id, "  ")
-    lines += _remedies(_anywhere(part.causes), part.id, "  ")
-    lines += [f"  Colocation {name} was ignored, because it would have excluded every node" for name in part.ignored]
-    for view in part.nodes:
-        lines += _node_lines(view, part.id)
+    lines += [*_role_lines(part), *_remedies(_anywhere(part.causes), part.id, "  "), *_ignored_lines([part])]
+    lines += _score_lines(part.nodes, part.id, part.causes)
     for action in part.actions:
-        lines += _action_lines(action, part.id)
+        lines += _action_lines(action, part.id, part.causes)
     return lines
+
+
+def _role_lines(part: PartView) -> list[str]:
+    """Return what a part's headline omits about its promotion."""
+    lines = _promotion_lines(part, "It")
+    return lines[1:] if part.verdict in ("promotes", "demotes") else lines
+
+
+def _promotion_lines(part: PartView, subject: str) -> list[str]:
+    if part.promotion is None:
+        return []
+    if part.role == "Promoted":
+        verb = "is promoted" if part.verdict in ("stays", "kept", "reloads") else "will be promoted"
+    else:
+        verb = "will be demoted" if part.verdict == "demotes" else "is not promoted"
+    return [f"{subject} {verb} because {cause(part.promotion, part.id)}.", *_remedies([part.promotion], part.id, "  ")]
+
+
+def _ignored_lines(parts: list[PartView]) -> list[str]:
+    names = dict.fromkeys(name for part in parts for name in part.ignored)
+    return [f"  Colocation {name} was ignored, because it would have excluded every node" for name in names]
 
 
 def _retry_lines(part: PartView) -> list[str]:
@@ -213,7 +320,7 @@ def remedies_for(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
 
 def _remedies(reasons: list[Reason], identifier: str, indent: str) -> list[str]:
     described = dict.fromkeys(remedy(reason, identifier) for reason in reasons)
-    return [f"{indent}To change it: {found}" for found in described if found is not None]
+    return [f"{indent}{_ADVICE}{found}" for found in described if found is not None]
 
 
 def _without_duplicates(reasons: list[Reason]) -> list[Reason]:
@@ -229,15 +336,32 @@ def _without_duplicates(reasons: list[Reason]) -> list[Reason]:
     ]
 
 
-def _node_lines(view: NodeScore, identifier: str) -> list[str]:
+def _score_lines(views: list[NodeScore], identifier: str, stated: list[Reason]) -> list[str]:
+    """Describe the nodes' scores. Nodes with the same description share it."""
+    alike: dict[tuple[str, ...], list[str]] = {}
+    for view in views:
+        alike.setdefault(tuple(_node_lines(view, identifier, stated)), []).append(view.node)
+    return [line for (title, *rest), nodes in alike.items() for line in (f"  {', '.join(nodes)}: {title}", *rest)]
+
+
+def _node_lines(view: NodeScore, identifier: str, stated: list[Reason]) -> list[str]:
+    """Return a node's score and its contributions, and the reasons against the node that are not in `stated`."""
     score = "no score" if view.score is None else f"score {format_score(view.score)}"
-    marks = [word for word, holds in (("chosen", view.chosen), ("current node", view.current)) if holds]
-    title = f"  {view.node}: {score}" + (f" ({', '.join(marks)})" if marks else "")
+    new = [
+        each
+        for each in _without_duplicates(view.obstacles)
+        if each not in stated and replace(each, node="") not in stated
+    ]
+    facts = {"chosen": view.chosen, "current node": view.current, "not usable": view.obstacles and not new}
+    marks = [word for word, holds in facts.items() if holds]
+    title = score + (f" ({', '.join(marks)})" if marks else "")
     lines = [title]
-    for reason in _without_duplicates(view.obstacles):
+    for reason in new:
         lines.append(f"    Not usable: {cause(reason, identifier)}")
         lines += _remedies([reason], identifier, "      ")
-    if view.against is not None:
+    if view.against is not None and not any(
+        (each.kind, each.node) == (view.against.kind, view.node) for each in stated
+    ):
         lines.append(f"    Not chosen: {cause(view.against, identifier)}")
     for row in view.contributions:
         words = contribution(row.source, row.constraint, format_score(row.amount))
@@ -245,13 +369,18 @@ def _node_lines(view: NodeScore, identifier: str) -> list[str]:
     return lines
 
 
-def _action_lines(action: ActionView, identifier: str) -> list[str]:
+def _action_lines(action: ActionView, identifier: str, stated: list[Reason]) -> list[str]:
+    """Describe an action other than a routine monitor or probe, with the reasons that are not in `stated`."""
+    if action.why.kind in ("recurring", "probe"):
+        return []
     title = _action_name(action.task, action.resource, action.node, action.interval_ms)
     if action.impossible:
         lines = [f"  Blocked: {title}"]
-        lines += [f"    because {cause(reason, identifier)}" for reason in action.impossible]
+        lines += [f"    because {cause(reason, identifier)}" for reason in action.impossible if reason not in stated]
         return lines + _remedies(action.impossible, identifier, "      ")
-    lines = [f"  Planned: {title}", f"    because {describe_action_reason(action.why, identifier)}"]
+    lines = [f"  Planned: {title}"]
+    if action.why not in stated and action.why.kind not in _OBVIOUS:
+        lines.append(f"    because {describe_action_reason(action.why, identifier)}")
     return lines + [f"    after {_wait_text(wait)}" for wait in action.waits]
 
 
@@ -274,22 +403,25 @@ def _action_name(task: str, resource: str | None, node: str | None, interval_ms:
 
 def _single_node_lines(explanation: Explanation) -> list[str]:
     """Return the lines that explain why a resource does or does not run on one node."""
-    node = explanation.node
+    node, inner = explanation.node, {each.id for each in explanation.parts}
+    parts = [each for each in explanation.parts if each.nodes]
+    if explanation.kind != "group":  # The instances on other nodes do not matter if this node has or could have one.
+        here = [each for each in parts if each.nodes[0].chosen or each.nodes[0].current]
+        parts = here or [each for each in parts if each.destination is None] or parts
     lines: list[str] = []
-    for part in explanation.parts:
-        view = part.nodes[0] if part.nodes else None
-        if lines:
-            lines.append("")
-        if view is None:
-            lines.append(f"{part.id} was not considered for {node}.")
+    stated: list[Reason] = []
+    parts.sort(key=lambda each: not _external(each.nodes[0].obstacles, inner))  # A ban outweighs a lower score.
+    for part in [each for each in parts if _external(_reasons_on_node(each), inner)] or parts:
+        view, reasons = part.nodes[0], _reasons_on_node(part)
+        if lines and all(each in stated for each in _external(reasons, inner)):
             continue
-        lines += [_node_answer(part, view), *_retry_lines(part)]
-        lines += _remedies(_reasons_on_node(part), part.id, "  ")
-        lines += _node_lines(view, part.id)
+        stated += reasons
+        lines += [_node_answer(part, view), *_retry_lines(part), *(_role_lines(part) if view.chosen else ())]
+        lines += [*_remedies(reasons, part.id, "  "), *_score_lines([view], part.id, stated)]
         for action in part.actions:
             if action.node == node:
-                lines += _action_lines(action, part.id)
-    return lines
+                lines += _action_lines(action, part.id, stated)
+    return lines or [f"{explanation.id} was not considered for {node}."]
 
 
 def _reasons_on_node(part: PartView) -> list[Reason]:

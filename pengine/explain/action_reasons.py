@@ -176,7 +176,10 @@ def _root_cause(cluster: Cluster, action: Action) -> Reason:
     if resource is not None and not resource.managed:
         return awaited_target(cluster, resource) or Reason("not-managed", unmanaged_ancestor(resource))
     if action.node is None:
-        return Reason("no-node", resource.id if resource is not None else action.key)
+        members = resource.children if resource is not None and resource.kind == GROUP else []
+        unplaced = [each.id for each in members if each.placement.assigned is None]
+        member = unplaced[0] if 0 < len(unplaced) < len(members) else ""
+        return Reason("no-node", resource.id if resource is not None else action.key, detail=member)
     state = node_state(cluster, action.node)
     if state is not None:
         return state

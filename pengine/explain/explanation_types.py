@@ -31,7 +31,7 @@ class Reason(msgspec.Struct):
     detail: str = ""
     node: str = ""
     said: str = ""
-    """The agent's exit reason."""
+    """The agent's exit reason, or the state that it has published."""
 
 
 class NodeScore(msgspec.Struct):

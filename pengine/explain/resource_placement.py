@@ -6,7 +6,7 @@ See docs/design/scheduler.md.
 
 from __future__ import annotations
 
-from cib.values.scalars import INFINITY, MINUS_INFINITY, format_score
+from cib.values.scalars import INFINITY, format_score
 from cib.values.state_owners import maintenance_owner
 from pengine.constants import (
     ABSENT,
@@ -16,11 +16,9 @@ from pengine.constants import (
     KIND_NAMES,
     OPTIONAL,
     PRIMITIVE,
-    PROMOTED,
     ROLE_NAMES,
     RUNNABLE,
     STOPPED,
-    UNPROMOTED,
 )
 from pengine.explain.action_reasons import action_views, why_unrunnable
 from pengine.explain.ban_reasons import (
@@ -37,6 +35,7 @@ from pengine.explain.ban_reasons import (
     withheld_promotion,
 )
 from pengine.explain.explanation_types import ActionView, Explanation, NodeScore, PartView, Reason
+from pengine.explain.promotion_reasons import promotion_reason
 from pengine.status.failed_starts import recorded_name
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
@@ -138,7 +137,7 @@ class _Explainer:
             self._causes(resource, verdict, views),
             [view for view in views if self._is_reported(view)],
             action_views(self._cluster, resource),
-            self._promotion(resource),
+            promotion_reason(self._cluster, resource),
             list(dict.fromkeys(ignored)),
             self._cluster.start_retries.get(recorded_name(resource)) if target is None else None,
         )
@@ -296,12 +295,13 @@ class _Explainer:
 
     def _forced_placement(self, resource: Resource, chosen: NodeScore) -> Reason | None:
         """Return the group membership or mandatory colocation that dictates a resource's node, or None."""
-        parent = resource.parent
+        parent, colocations = resource.parent, list(resource.this_with)
         if parent is not None and parent.kind == GROUP and parent.settings.collocated:
             position = parent.children.index(resource)
             if position:
                 return Reason("follows-group", parent.children[position - 1].id, parent.id, node=chosen.node)
-        for colocation in resource.this_with:
+            colocations += parent.this_with
+        for colocation in colocations:
             if colocation.score >= INFINITY:
                 constraint = colocation.id if colocation.explicit else ""
                 return Reason("follows", colocation.primary.id, constraint, node=chosen.node)
@@ -406,50 +406,14 @@ class _Explainer:
         ]
         if fatal := [reason for view in views for reason in view.obstacles if reason.kind == "fatal-error"]:
             return fatal[:1]
-        everywhere = {reason.kind for reason in told}
-        if len(told) > 1 and everywhere <= _EVERYWHERE:
-            first = told[0]
+        on_available = [reason for reason in told if reason.kind not in _STATES or reason.kind == "unclean"]
+        if len(told) > 1 and on_available and {reason.kind for reason in on_available} <= _EVERYWHERE:
+            first = on_available[0]
             return [Reason(first.kind, first.subject, first.constraint, first.detail)]
         instances = placed and all(item.kind == "clone-full" or item.kind in _STATES for item in told)
         if instances:
             return [Reason("clone-surplus", top.id, detail=str(placed))]
         return [Reason("no-usable-node"), *told]
-
-    # Promotion
-
-    def _promotion(self, resource: Resource) -> Reason | None:
-        top = resource.top()
-        if (
-            not top.settings.promotable
-            or resource.placement.assigned is None
-            or resource.placement.next_role < UNPROMOTED
-        ):
-            return None
-        instance = resource
-        while instance.parent is not None and instance.parent is not top:
-            instance = instance.parent
-        score = format_score(instance.placement.promotion_priority)
-        if resource.placement.next_role == PROMOTED:
-            others = [
-                f"{item.id}: {format_score(item.placement.promotion_priority)}"
-                for item in top.children
-                if item is not instance
-            ]
-            return Reason("promoted", detail=score, subject=", ".join(others))
-        withheld = withheld_promotion(self._cluster, resource)
-        if withheld is not None:
-            return ticket_reason(self._cluster, withheld.ticket, withheld.id, "promotion-ticket")
-        promoted = [item for item in top.children if item.placement.next_role == PROMOTED]
-        if not self._cluster.quorate and self._cluster.quorum_policy in ("freeze", "demote"):
-            return Reason("promotion-no-quorum")
-        if instance.placement.promotion_priority <= MINUS_INFINITY:
-            return Reason("promotion-banned", detail=score)
-        if instance.placement.promotion_priority < 0:
-            return Reason("promotion-negative", resource.base_id, detail=score, node=resource.placement.assigned.name)
-        if promoted:
-            better = ", ".join(f"{item.id} ({format_score(item.placement.promotion_priority)})" for item in promoted)
-            return Reason("promotion-lower", better, detail=score)
-        return Reason("promotion-none", detail=score)
 
 
 _EVERYWHERE = frozenset(

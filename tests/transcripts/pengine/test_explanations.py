@@ -52,6 +52,9 @@ def test_every_resource_is_explained_on_every_node(path: Path) -> None:
             lines = text_lines(explanation)
             assert "because" in lines[0] or "is placed on" in lines[0], lines[0]
             assert not any("None" in line or "{" in line for line in lines)
+            advice = [line.strip() for line in lines if "To change it" in line]
+            assert len(advice) == len(set(advice))
+            assert not any("clone-node-max" in line for line in advice)
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])

@@ -81,10 +81,10 @@ def test_first_line_states_the_planned_action(situation: str, outcome: str) -> N
 
 def test_all_group_members_and_clone_instances_are_explained() -> None:
     lines = explained("primitive s ocf:heartbeat:Dummy\ngroup g r s", "g")
-    assert lines[0] == "g is placed on n1: r, s"
-    assert "s will start on n1 because it follows r in group g." in lines
+    assert lines[0].startswith("g will start on n1 because n1 and n2 have the same score")
+    assert "  Planned: start of r, s on n1" in lines
     lines = explained("primitive s ocf:heartbeat:Dummy\nclone c s", "s")
-    assert lines[0] == "s is placed on n2: s:0; n1: s:1"
+    assert lines[0] == "s is placed on n2: s:0; n1: s:1."
 
 
 def test_unknown_name_gets_a_suggestion() -> None:
@@ -104,3 +104,35 @@ def test_explanation_follows_the_summary_unless_quiet(
     assert lab.run("-Q", "--explain=a", "n1").out.startswith(answer)
     assert lab.run("--explain=a", "n1", "n2").code == 64
     assert lab.run("--explain=a", "--output-as=xml").code == 64
+
+
+DATABASE = """\
+primitive db ocf:heartbeat:pgsql
+clone dbs db meta promotable=true {meta}
+history n1 db start 0
+history n2 db start 0
+"""
+SCORES = "attribute n1 master-db={0}\nattribute n2 master-db={0}\n"
+
+
+@pytest.mark.parametrize(
+    ("meta", "situation", "why"),
+    [
+        ("", "", "its agent has set no promotion score on n1, n2"),
+        ("", SCORES.format("-INFINITY"), "its agent does not allow a promotion on n1, n2 (master-db is -INFINITY)"),
+        ("", SCORES.format("-5 db-data-status=DISCONNECT"), "db-data-status is DISCONNECT"),
+        ("", "location ban dbs -INFINITY n1 role=Promoted", "on n1 is -INFINITY after applying constraint ban"),
+        ("target-role=Unpromoted", SCORES.format(5), "because its target-role is Unpromoted."),
+        ("promoted-max=0", SCORES.format(5), "promoted-max of dbs is 0"),
+        ("is-managed=false", SCORES.format(5), "does not manage it"),
+    ],
+)
+def test_first_line_names_what_prevents_a_promotion(meta: str, situation: str, why: str) -> None:
+    lines = explained(DATABASE.format(meta=meta) + situation, "dbs")
+    assert why in lines[0]
+    assert len(lines) <= 4
+
+
+def test_a_probe_beyond_clone_max_is_not_shown_as_a_removed_instance() -> None:
+    text = DATABASE.format(meta="clone-max=2") + "node n3\nhistory n3 db monitor 7"
+    assert "db:2" not in "".join(explained(text, "dbs"))
