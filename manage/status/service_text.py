@@ -24,7 +24,7 @@ def headline(service: Service, now: int) -> str:
 def summary(service: Service, now: int) -> str:
     """Return the state of a service and its duration, without the cause."""
     hanging = f" with {', '.join(service.resources[1:])}" if service.resources[1:] else ""
-    since = f", for {human_duration(max(0, now - service.since))} now" if service.since else ""
+    since = f", for at least {human_duration(max(0, now - service.since))} now" if service.since else ""
     return f"{service.name}{hanging} {service.text}{since}"
 
 

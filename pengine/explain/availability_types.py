@@ -13,7 +13,7 @@ State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off
 - troubled: running, but with a problem.
 - changing: being started, moved, restarted or stopped.
 - waits: waiting for an event such as fencing, a ticket or quorum.
-- down: down until an administrator intervenes, or until the retry of a failed start succeeds.
+- down: down until an administrator intervenes, the retry of a failed start succeeds, or an agent allows a promotion.
 - unknown: the cluster cannot determine the state.
 - off: stopped on request.
 """
@@ -60,7 +60,7 @@ class Service(Struct, frozen=True):
     cause: str = ""
     """Why the service is not running normally, if the status shows a reason."""
     since: int = 0
-    """When the outage began, or 0 if the service is up or the time is unknown."""
+    """The outage began at or before this time. 0 if the service is up or the time is unknown."""
     well_at: int = 0
     """A time at or after which each monitored part last passed its monitor, or 0 if unknown."""
     targets: tuple[str, ...] = ()

@@ -20,6 +20,7 @@ from pengine.document.cluster_state import HistoryEntry
 from pengine.document.constraints import ColocationDefinition
 from pengine.explain.availability_types import Service, ServicePart, failure_description
 from pengine.explain.ban_reasons import is_blocked_multiply_active, tickets_of
+from pengine.explain.promotion_reasons import awaits_promotion_score
 from pengine.graph import Graph
 from pengine.status.failed_starts import recorded_name
 from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failure
@@ -263,7 +264,7 @@ class _ServiceStatus:
         active = [each for each in self._all if each.found.running_on]
         nodes = _listed(_unique(node.name for each in active for node in each.found.running_on))
         if not active:
-            return replace(plain, state="off", text="is stopped on request")
+            return replace(plain, state="off", text="is stopped on request", is_found_down=True)
         if any(each.found.blocked or not each.managed for each in active):
             return replace(
                 plain, state="off", text=f"should be stopped but is still active on {nodes}", cause=self._trouble()
@@ -323,7 +324,10 @@ class _ServiceStatus:
         return ()
 
     def _down_since(self, missing: set[str]) -> int:
-        """Estimate when the outage began: at the first failure since the last start, or else at the last operation."""
+        """Return the time of the first failure since the last start, or else of the last operation.
+
+        The outage may be older, because a cleanup erases entries and a repeated operation overwrites them.
+        """
         absent = {each.base_id: each for each in self._wanted if _part_name(each) in missing}
         absent |= {each.id: each for each in _containers(self._resources[0]) if not _healthy_nodes(each)}
         failed = [each.entry for name in absent for each in self._failures.get(name, ())]
@@ -454,9 +458,25 @@ class _RecoveryForecast:
         if retry := self._next_retry(needed):
             # Each retry overwrites the history entries that show when the outage began.
             return replace(service, text=f"is down ({retry.text})", since=0)
-        is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
-        return replace(
-            service, text=f"is {'not promoted on any node' if is_unpromoted else 'down'} and needs attention"
+        return replace(service, text=self._lasting_outage(absent, needed, has_failed=bool(service.cause)))
+
+    def _lasting_outage(self, absent: list[Resource], needed: list[Resource], *, has_failed: bool) -> str:
+        """Describe an outage that the scheduler's plan does not end.
+
+        Many agents set a promotion score only after several monitors. The CIB does not show whether one will follow.
+        """
+        clones = {each.top().id: each.top() for each in needed if _needs_promotion(each) and not has_failed}
+        unscored = [each for each in clones.values() if awaits_promotion_score(self._cluster, each)]
+        if all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent):
+            if absent[0].top() in unscored:
+                return "is not promoted on any node, because its agent has not allowed a promotion so far"
+            return "is not promoted on any node and needs attention"
+        if others := [each.outermost().id for each in unscored if each is not absent[0].top()]:
+            return f"is down and depends on {_listed(others)}, whose agent has not allowed a promotion so far"
+        return (
+            "is starting, but its agent has not allowed a promotion so far"
+            if unscored
+            else "is down and needs attention"
         )
 
     @cached_property

@@ -32,7 +32,7 @@ def transcript(path: Path, commands: list[str]) -> str:
         out.write(f"> {command}\n")
         run_line(session, command)
     leave_all(session)
-    return re.sub(r"for [\d dh]+ now", "for … now", out.getvalue().replace(str(path.parent), "@DIR@"))
+    return re.sub(r"for at least [\d dh]+ now", "for … now", out.getvalue().replace(str(path.parent), "@DIR@"))
 
 
 class Marked(io.StringIO):
