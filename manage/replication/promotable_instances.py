@@ -60,7 +60,7 @@ def running_instances(cluster: Cluster) -> Iterator[Instance]:
 
 def _instance(cluster: Cluster, primitive: Resource, node: Node, host: Node, container: str) -> Instance:
     uses_host = primitive.meta.get("container-attribute-target", "").lower() == "host"
-    needs_parameters = primitive.type in (REDIS, DRBD)
+    needs_parameters = primitive.type in (REDIS, DRBD, "pgsql")
     return Instance(
         resource=primitive.base_id,
         agent=primitive.type,

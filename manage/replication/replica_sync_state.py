@@ -128,8 +128,14 @@ def _pgsql_standby(instance: Instance) -> tuple[Sync, str] | None:
     """Return a PostgreSQL standby's sync state from the pgsql agent's node attributes, or None if they do not show it.
 
     The `-data-status` attribute is permanent and can be stale after the standby disconnects, so `-status` is checked
-    too.
+    too. The agent on the primary updates both attributes only for the nodes in `node_list`.
     """
+    listed = instance.parameters.get("node_list", "").lower().split()
+    if listed and {instance.node.lower(), instance.host.lower()}.isdisjoint(listed):
+        return (
+            Sync.UNKNOWN,
+            f"{instance.host} is not in node_list, so the agent neither tracks nor promotes this standby",
+        )
     data = instance.attributes.get(f"{instance.resource}-data-status")
     if data != "DISCONNECT" and instance.attributes.get(f"{instance.resource}-status") == "HS:alone":
         return Sync.BROKEN, "HS:alone"
