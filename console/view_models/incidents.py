@@ -7,8 +7,7 @@ from msgspec import Struct
 from console.cluster_snapshot import Snapshot
 from console.view_models.health_findings import OFF
 from crmd.incidents.records import Incident
-from manage.history.incidents import Availability, Incidents, availability, describe_incident, format_bounds
-from manage.history.transition_summary import listed
+from manage.history.incidents import Availability, Incidents, availability, describe_incident, format_bounds, timeline
 from manage.status.health_finding import RISK, WRONG
 from pengine.causes.incident_events import Occurrence
 
@@ -48,6 +47,10 @@ class IncidentView(Struct, frozen=True):
     seen_by: list[str]
     events: list[Occurrence]
     """The code and fields of each step. The first is the cause."""
+    timeline: list[tuple[float, str, int]]
+    """Like `steps`, but including the recovery of the services."""
+    detection: float | None
+    """The longest time in seconds that detecting the fault may have taken, or null if it is not known."""
 
     @property
     def impact(self) -> str:
@@ -60,22 +63,6 @@ class IncidentView(Struct, frozen=True):
             return f"{count} services were down"
         extent = f"{len(self.away)} times" if self.away[1:] else f"for {self.away[0].how_long}"
         return f"{self.away[0].service} was down {extent}"
-
-    @property
-    def timeline(self) -> list[tuple[float, str, int]]:
-        """Return the incident's events in time order, including the end of each service's outage.
-
-        Services that recovered in the same second on the same nodes share one entry.
-        """
-        recoveries: dict[tuple[int, tuple[str, ...]], list[tuple[float, str]]] = {}
-        for each in self.away:
-            if each.ended:
-                recoveries.setdefault((int(each.ended), each.back_on), []).append((each.ended, each.service))
-        entries = list(self.steps)
-        for (_, nodes), ends in recoveries.items():
-            result = f"recovered on {listed(nodes)}" if nodes else "stopped on request"
-            entries.append((max(ends)[0], f"{listed(name for _, name in ends)} {result}", 1))
-        return sorted(entries, key=lambda entry: entry[0])
 
 
 class Record(Struct, frozen=True):
@@ -136,4 +123,6 @@ def incident_view(incident: Incident, now_ms: int) -> IncidentView:
         incident.left,
         incident.seen_by,
         [step.event for step in incident.steps],
+        [(each.at / 1000, each.text, each.times) for each in timeline(incident)],
+        incident.detection_ms / 1000 or None,
     )

@@ -70,15 +70,21 @@ class OpenIncidents:
         """Record that an incident was still in progress at the time `at`."""
         self._last_at[id(incident)] = max(at, self._last_at.get(id(incident), 0))
 
-    def resolve(self, incident: Incident, cause: Cause | None) -> Incident:
+    def resolve(self, incident: Incident, cause: Cause | None, scored_service: str = "") -> Incident:
         """Record the cause of an incident, and return the incident.
 
         If another incident has the same cause, this incident's timeline and outages may be merged into it. The other
         incident is then returned instead.
+
+        If the cause is a changed promotion score, `scored_service` is the service that the score belongs to.
         """
         if cause is not None and incident.outages and incident.code == Code.PENDING:
             incident.outages[0].stop = cause.stop
         target = self._with_cause(cause) if cause is not None else None
+        if target is None and cause is not None and scored_service:
+            # An agent changes its scores as it demotes, stops and starts. That is an effect of the ongoing outage.
+            others = (each for each in reversed(self._all.values()) if each is not incident)
+            target = next((each for each in others if _was_down(each, scored_service, cause.at)), None)
         if target is None and cause is not None and cause.event.code != Code.UNKNOWN:
             target = self.begin(min(cause.at, incident.began), cause.event)
         if target is None or target is incident:
@@ -132,6 +138,10 @@ class OpenIncidents:
         del self._all[id(incident)]
         self.of_node |= {key: target for key, each in self.of_node.items() if each is incident}
         self.of_failure |= {key: target for key, each in self.of_failure.items() if each is incident}
+
+
+def _was_down(incident: Incident, service: str, at: int) -> bool:
+    return any(each.service == service and each.well_at <= at <= (each.back_at or at) for each in incident.outages)
 
 
 def _failure_key(event: Occurrence) -> tuple[str, str, str, str]:

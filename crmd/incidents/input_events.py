@@ -16,11 +16,14 @@ from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded,
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
 from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
+from lrmd.messages import OperationStatus
 from pengine.causes.incident_events import Code, Occurrence, Result
 from stonith.messages import MANUAL, FenceRecord
 
 CLOCKS_APART_MS = 120_000
 """Another node's timestamp is used only if it is within this distance of the local estimate."""
+PENDING_ROUNDING_MS = 1000
+"""The start time of a pending operation may be this late, because the DC rounds the operation's age down."""
 
 
 class OperationEnded(Struct, frozen=True):
@@ -37,6 +40,7 @@ class OperationEnded(Struct, frozen=True):
     resource: str
     task: str
     interval_ms: int
+    """For a recurring monitor, the time from its last successful run to `began`."""
     has_failed: bool
     exit_reason: str
     key: str
@@ -143,11 +147,14 @@ def fact_from_result(result: Result) -> OperationEnded:
     entry = result.entry
     latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
     began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
+    if entry.status == OperationStatus.PENDING:
+        began -= PENDING_ROUNDING_MS
+    interval_ms = max(entry.interval_ms, named - result.last_success * 1000 if result.last_success else 0)
     task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
     key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # Call IDs restart at boot.
     resource = base_name(entry.resource)
     return OperationEnded(
-        result.at_ms, began, entry.node, resource, task, entry.interval_ms, entry.has_failed, entry.exit_reason, key,
+        result.at_ms, began, entry.node, resource, task, interval_ms, entry.has_failed, entry.exit_reason, key,
         entry.rc, entry.status, result.bundle, result.part, result.guest, result.has_sibling,
     )  # fmt: skip
 

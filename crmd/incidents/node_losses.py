@@ -76,6 +76,8 @@ class NodeLosses:
             incident = self._incidents.begin(began.at, Occurrence(Code.FENCING_REQUESTED, node, user=began.user))
         is_new = incident is None
         incident = self._add(incident, fact.at, fact.event, is_planned=node == self._to_be_reset)
+        if is_new:
+            incident.detection_ms = fact.at - fact.heard_at
         if is_new and (began is not None or fact.is_guest):
             since = began.at if began is not None else fact.heard_at
             self._incidents.untraced.append((Interruption("", node, since, fact.at), incident))

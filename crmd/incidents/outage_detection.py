@@ -10,7 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from cib.values.attribute_names import base_name, promotion_score_name
 from crmd.incidents.grouping import STEPS_MAX, OpenIncidents
 from crmd.incidents.input_events import (
     DrillChanged,
@@ -145,6 +147,7 @@ class IncidentBuilder:
         Return the incidents that ended.
         """
         self._is_idle, self._changed_at = is_idle, changed_at
+        self._stopped = {name: each for name, each in self._stopped.items() if self._may_be_restart(each)}
         self._learn(each for each in services if each.name not in self._services or not self._services[each.name].parts)
         for fact in sorted(facts, key=lambda fact: fact.at):
             self._fact(fact)
@@ -156,6 +159,7 @@ class IncidentBuilder:
                 service.name in self._open_outages and self._open_outages[service.name][1].lost_with in self._unmissed
             ):
                 self._compare(service, at)
+        services = [self._with_stopping_parts(each) for each in services]
         self._services, self._parts = {}, {}
         self._learn(services)
         self._suspect_since = {name: since for name, since in self._suspect_since.items() if name in self._services}
@@ -177,7 +181,6 @@ class IncidentBuilder:
             for each in services
             if not each.is_served
         }
-        self._stopped = {name: each for name, each in self._stopped.items() if at - each.well_at < RESTART_MS}
         for incident in self.open:
             incident.is_whole = incident.is_whole and quorate
         return self._close_finished()
@@ -190,9 +193,37 @@ class IncidentBuilder:
         untraced = self._incidents.untraced[: len(causes)]
         del self._incidents.untraced[: len(causes)]
         for (_, incident), cause in zip(untraced, causes, strict=True):
-            target = self._incidents.resolve(incident, self._losses.with_drill(cause) if cause is not None else None)
+            if cause is None:
+                target = self._incidents.resolve(incident, None)
+            else:
+                target = self._incidents.resolve(incident, self._losses.with_drill(cause), self._scored(cause.event))
             self._open_outages |= {each.service: (target, each) for each in incident.outages if not each.back_at}
         return self._close_finished()
+
+    def _scored(self, event: Occurrence) -> str:
+        """Return the service whose promotion score an event changes, or an empty string."""
+        if event.code != Code.ATTRIBUTE:
+            return ""
+        score = base_name(event.attribute)
+        return next((name for name, part in self._parts.values() if promotion_score_name(part.name) == score), "")
+
+    def _may_be_restart(self, stop: Outage) -> bool:
+        """Return whether a requested stop still counts as downtime. Slow operations do not use up `RESTART_MS`."""
+        if (service := self._services.get(stop.service)) is None:
+            return False
+        is_in_progress = service.state == "changing" or (service.state == "off" and not stop.down_at)
+        return is_in_progress or self._changed_at - (stop.down_at or stop.well_at) < RESTART_MS
+
+    def _with_stopping_parts(self, service: Service) -> Service:
+        """Return a service with its former parts while a requested stop is unfinished.
+
+        A service is reported without parts as soon as its target role changes, but their results are still to come.
+        """
+        name = service.name
+        if service.state != "off" or service.is_found_down or not (self._is_served(name) or name in self._stopped):
+            return service
+        parts = self._services[name].parts
+        return replace(service, parts=tuple(replace(p, nodes=tuple(self._places.get(p.name, ()))) for p in parts))
 
     def _learn(self, services: Iterable[Service]) -> None:
         for service in services:
@@ -294,8 +325,8 @@ class IncidentBuilder:
         is_other_replica = part.promoted and not is_start and fact.node not in self._unconfirmed.get(name, ())
         if fault is not None or not (fact.task == "probe" or is_other_replica):
             self._unconfirmed.pop(name, None)
-        if name in self._open_outages and not self._is_served(name):
-            outage = self._open_outages[name][1]
+        outage = self._open_outages[name][1] if name in self._open_outages else self._stopped.get(name)
+        if outage is not None and not self._is_served(name):
             is_down = fact.task in ("stop", "demote", "monitor") and fact.status != OperationStatus.PENDING
             if fact.has_failed and fact.task == "stop":  # It may keep running until its node is fenced.
                 outage.lost_with = fact.node
@@ -321,7 +352,10 @@ class IncidentBuilder:
         if incident is None and fact.node in self._losses.absent:
             incident = self._incidents.of_node.get(fact.node)
         is_symptom = incident is None and fault.code == Code.NOT_RUNNING
+        is_first_monitor = incident is None and fact.interval_ms
         incident = self._incidents.of_failure[place] = self._incidents.add(incident, fact.at, fault)
+        if is_first_monitor:
+            incident.detection_ms = fact.at - fact.began + fact.interval_ms
         if is_symptom:  # the resource may have ended with its guest node
             since = self._suspect_since.setdefault(name, self._changed_at)
             self._incidents.untraced.append((Interruption(fact.resource, fact.node, since, fact.at), incident))
@@ -344,6 +378,8 @@ class IncidentBuilder:
         name = service.name
         if service.state == "off":
             self._switched_off(name, at)
+            if service.is_found_down:
+                self._found_stopped(name, at)
         elif service.state == "unknown":
             if self._is_served(name):
                 self._unwatched[name] = self._suspect_since.pop(name, self._changed_at)
@@ -355,6 +391,13 @@ class IncidentBuilder:
             return
         self._unwatched.pop(name, None)
         self._suspect_since.pop(name, None)
+
+    def _found_stopped(self, name: str, at: int) -> None:
+        """Complete the record of a requested stop whose result was not observed."""
+        if self._is_served(name):
+            self._stopped[name] = Outage(name, self._changed_at - LATE_MS)
+        if (stop := self._stopped.get(name)) is not None:
+            stop.down_at = stop.down_at or at
 
     def _found_unserved(self, service: Service, at: int) -> None:
         name = service.name

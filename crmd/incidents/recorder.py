@@ -12,7 +12,7 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from cib.typed_views.status_view import node_states
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
-from crmd.incidents.input_events import Fact, FactCollector, PeersRan, fact_from_result
+from crmd.incidents.input_events import Fact, FactCollector, NodeLost, PeersRan, fact_from_result
 from crmd.incidents.outage_detection import IncidentBuilder
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
@@ -43,6 +43,8 @@ class IncidentRecorder:
         self.document: Document | None = None
         self._changed_at = 0
         self._has_open = False
+        self._unrecorded: set[tuple[str, int]] = set()
+        """The lost members that the local CIB still shows as online, as `_online_members` returns them."""
         self._asked: tuple[ClusterState, int, int, int] | None = None
         """The state, the time, the time of the first change, and the number of facts at the last `Look`."""
         self.state: ClusterState | None = None
@@ -57,6 +59,8 @@ class IncidentRecorder:
         before, self.document = len(self._facts), document
         self._facts += self._collector.facts(event, effects, document, at, now)
         is_due = len(self._facts) > before
+        if lost := {each.node for each in self._facts[before:] if isinstance(each, NodeLost)}:
+            self._unrecorded |= {each for each in _online_members(document) if each[0] in lost}
         for effect in effects:
             if isinstance(effect, StateChanged):
                 was_idle = self.state is not None and self.state.idle
@@ -71,10 +75,16 @@ class IncidentRecorder:
     def state_query(self, at: int) -> Look | None:
         """Return a request that asks the scheduler process for the state of each service.
 
-        Return None if there is no DC, because the local CIB may then be outdated.
+        Return None while the local CIB may be outdated: there is no DC, or the DC's record of a lost member has not
+        arrived. The services of that member would appear to have recovered there.
         """
         self._has_open = True
         if self.state is None or not self.state.dc or self.document is None:
+            return None
+        if self._unrecorded:
+            # A member that returns at once may keep its entry. An idle DC has nothing left to record.
+            self._unrecorded &= set() if self.state.idle else _online_members(self.document)
+        if self._unrecorded:
             return None
         if self.seen is None:
             peers = (each for each in node_states(self.document) if each.uname != self._node and each.crmd)
@@ -111,6 +121,12 @@ class IncidentRecorder:
         untraced = chronicle.untraced
         is_overdue = untraced[-1].until - untraced[0].until > BACKLOG_MS
         return Trace(untraced) if self.state.idle or not may_delay or is_overdue else None
+
+
+def _online_members(document: Document) -> set[tuple[str, int]]:
+    """Return the members that the CIB shows as online, each with the time at which its controller started."""
+    rows = node_states(document)
+    return {(each.uname, each.crmd) for each in rows if each.in_ccm and each.crmd and each.join == "member"}
 
 
 def _matters(patch: Patch) -> bool:

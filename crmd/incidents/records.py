@@ -78,6 +78,8 @@ class Incident(Struct, omit_defaults=True):
     """The manual steps that remained when the incident ended."""
     key: str = ""
     """Identifies its first result or fencing operation. It is the same on all nodes, whatever their clocks say."""
+    detection_ms: int = 0
+    """The longest time that detecting the lost node or the failed monitor may have taken, or 0 if it is not known."""
 
     @property
     def began(self) -> int:
@@ -107,7 +109,7 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
 
     found: list[Incident] = []
     by_hour: dict[int, list[Incident]] = {}
-    for one in sorted(accounts, key=uncertainty):
+    for one in sorted(map(_without_false_recoveries, accounts), key=uncertainty):
         hours = range(one.began // _HOUR_MS - 1, (one.ended or now) // _HOUR_MS + 2)
         near = (other for hour in hours for other in by_hour.get(hour, ()))
         same = next((other for other in near if _is_same(other, one, now)), None)
@@ -120,6 +122,22 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
         for hour in hours[1:-1]:
             by_hour.setdefault(hour, []).append(one)
     return sorted(found, key=lambda one: one.began)
+
+
+def _without_false_recoveries(incident: Incident) -> Incident:
+    """Join two outages of a service if both are due to the same node, and no operation ended the first.
+
+    Released versions record such a recovery when they read a CIB that does not show the node's loss yet.
+    """
+    outages: list[Outage] = []
+    doubtful: dict[tuple[str, str], Outage] = {}
+    for outage in incident.outages:
+        if (first := doubtful.pop((outage.service, outage.lost_with), None)) is not None:
+            outages.remove(first)
+        outages.append(outage if first is None else replace(outage, well_at=min(first.well_at, outage.well_at)))
+        if outage.lost_with and not outage.down_at and outage.rising_at == outage.back_at:
+            doubtful[outage.service, outage.lost_with] = outages[-1]
+    return replace(incident, outages=outages)
 
 
 def _widened(outage: Outage, other: Incident) -> Outage:

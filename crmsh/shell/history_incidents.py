@@ -90,7 +90,9 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
         _csv(session, ("began", "ended", "cause", "planned", "service", "away_at_least_s", "away_at_most_s"), rows)
     else:
         for each in found:
-            session.out(f"{_time(each.began)}  {account.describe_incident(each, told.until)}")
+            outages = [one for one in each.outages if asked.is_all or one.service in meant]
+            lines = account.timeline_lines(msgspec.structs.replace(each, outages=outages), told.until)
+            session.out(f"{_time(each.began)}  " + "\n".join(lines))
         if not found:
             session.info(f"no incidents from {_time(told.since)} to {_time(told.until)}")
 

@@ -28,6 +28,18 @@ from manage.history.log_locations import INCIDENTS, HistorySource, NodeLogs
 from manage.history.transition_summary import listed
 from pengine.causes.incident_events import Code
 
+RECOVERIES_MAX = 8
+"""If a timeline would have more entries for recoveries, it has one for each set of nodes."""
+
+
+class TimelineEntry(msgspec.Struct, frozen=True):
+    """A step of an incident, or the end of some of its outages."""
+
+    at: int
+    text: str
+    times: int = 1
+    outages: tuple[Outage, ...] = ()
+
 
 class Incidents(msgspec.Struct, frozen=True):
     """The incidents that overlap a period, oldest first."""
@@ -125,6 +137,53 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
         return f"{error.filename}: {error.strerror}"
     except msgspec.MsgspecError as error:
         return f"{INCIDENTS}: {error}"
+
+
+def timeline(incident: Incident) -> list[TimelineEntry]:
+    """Return an incident's cause, followed by its other steps and the ends of its outages in time order.
+
+    Services that recovered in the same second on the same nodes share one entry.
+    """
+    over = [each for each in incident.outages if each.back_at]
+    is_long = len({(each.back_at // 1000, each.nodes) for each in over}) > RECOVERIES_MAX
+    together: dict[tuple[int, tuple[str, ...]], list[Outage]] = {}
+    for each in over:
+        together.setdefault((0 if is_long else each.back_at // 1000, each.nodes), []).append(each)
+    cause, *entries = (TimelineEntry(step.at, step.text, step.times) for step in incident.steps)
+    for (_, nodes), outages in together.items():
+        text = f"{_services(outages)} {f'recovered on {listed(nodes)}' if nodes else 'stopped on request'}"
+        entries.append(TimelineEntry(max(each.back_at for each in outages), text, outages=tuple(outages)))
+    return [cause, *sorted(entries, key=lambda entry: entry.at)]
+
+
+def timeline_lines(incident: Incident, now: int) -> list[str]:
+    """Return a headline with an incident's cause and detection time, and an indented line for each later event."""
+    cause, *entries = timeline(incident)
+    detected = (
+        f", detected within {_format_seconds(math.ceil(incident.detection_ms / 1000))}" if incident.detection_ms else ""
+    )
+    rows = [
+        (f"+{_span(each.at - cause.at)}", each.text + _times(each.times) + _downtime(each.outages, now))
+        for each in entries
+    ]
+    if down := [each for each in incident.outages if not each.back_at]:
+        rows.append(("now", f"{_services(down)} still down{_downtime(down, now)} so far"))
+    if not incident.outages and incident.ended:
+        rows.append(("", "no downtime"))
+    if incident.left:
+        rows.append(("", f"unresolved at the time: {listed(incident.left)}"))
+    headline = cause.text + _times(cause.times) + detected + (" (planned)" if incident.is_planned else "")
+    return [headline, *(f"{offset:>19}  {text}" for offset, text in rows)]
+
+
+def _services(outages: Iterable[Outage]) -> str:
+    return listed(dict.fromkeys(each.service for each in outages))
+
+
+def _downtime(outages: Iterable[Outage], now: int) -> str:
+    """Return a clause with a range that contains the duration of each outage."""
+    bounds = [each.bounds(0, now) for each in outages]
+    return f", downtime {format_bounds(min(bounds)[0], max(most for _, most in bounds))}" if bounds else ""
 
 
 def describe_incident(incident: Incident, now: int) -> str:

@@ -108,3 +108,5 @@ class Result(Struct, frozen=True, array_like=True):
     """The bundle node that depends on the resource."""
     has_sibling: bool = False
     """Whether another instance of the part kept running on the same node."""
+    last_success: int = 0
+    """When a monitor that tolerated the preceding failures last succeeded, in seconds on its node's clock."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from cib.document import Document
 from cib.patches.patch import Patch
@@ -33,6 +34,8 @@ class ResultReader:
 
     def __init__(self) -> None:
         self._places: dict[str, tuple[str, ...]] = {}
+        self._tolerating: dict[tuple[str, str], int] = {}
+        """The last success of each monitor that is tolerating failures, by node and operation key."""
 
     def read(
         self, patches: Iterable[tuple[int, Patch]], document: Document, cluster: Cluster, services: Sequence[Service]
@@ -41,7 +44,9 @@ class ResultReader:
 
         `document`, `cluster` and `services` describe the cluster after the patches have been applied.
         """
-        entries = [(at, each) for at, patch in patches for each in _entries(patch, document) if self._matters(each)]
+        recorded = [(at, each) for at, patch in patches for each in _entries(patch, document)]
+        entries = [(at, each) for at, each in recorded if self._matters(each)]
+        last_successes = {each: self._track_tolerance(each, cluster) for _, each in recorded if each.interval_ms}
         parts = (part for each in services for part in each.parts)
         self._places = {part.name: part.nodes or self._places.get(part.name, ()) for part in parts}
         if not entries:
@@ -53,7 +58,7 @@ class ResultReader:
             for each in node.running
             if each.id in roles and not each.found.failed and (each.id, node.name) not in touched
         }
-        return tuple(
+        results = (
             Result(
                 at, each, role.bundle, role.part, role.guest, not role.guest and (role.part, each.node) in undisturbed
             )
@@ -61,6 +66,17 @@ class ResultReader:
             else Result(at, each)
             for at, each in entries
         )
+        return tuple(replace(each, last_success=last_successes.get(each.entry, 0)) for each in results)
+
+    def _track_tolerance(self, monitor: OperationRecorded, cluster: Cluster) -> int:
+        """Record whether a monitor is tolerating failures. Return its last success if it did so before, or else 0."""
+        key = monitor.node, monitor.operation_key
+        before = self._tolerating.pop(key, 0)
+        history = cluster.history(monitor.resource, monitor.node.lower())
+        for entry in history.entries if history is not None else ():
+            if entry.id == monitor.entry and entry.tolerated and entry.tolerated.consecutive:
+                self._tolerating[key] = entry.tolerated.last_success
+        return before
 
     def _matters(self, entry: OperationRecorded) -> bool:
         if entry.has_failed:

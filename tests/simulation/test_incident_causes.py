@@ -8,8 +8,9 @@ from cib.property_requests import set_property
 from cib.requests import Request
 from crmd import running_drill_record
 from crmd.events import ClientAsked
+from crmd.incidents.recorder import PAUSE_MS
 from crmd.messages import ApplyCib, Fence, UpdateAttribute
-from lab.simulator.bundles import meta
+from lab.simulator.bundles import CLONED, meta
 from lab.simulator.incidents.actions import Action
 from lab.simulator.incidents.cluster import run_seed
 from lab.simulator.incidents.observer import IncidentLog
@@ -266,3 +267,81 @@ def test_the_decisive_part_of_one_update_is_the_cause():
         site.add("status", f"<tickets>{states}</tickets>")
         site.run(1000)
     assert site.history() == [("ticket T was revoked", False, ["db"])]
+
+
+@pytest.mark.parametrize("lost", ["a", "b"], ids=["DC", "member"])
+@pytest.mark.parametrize("delay_ms", [PAUSE_MS // 5, 400], ids=["read after the join", "read before the join"])
+def test_no_member_records_a_recovery_on_the_lost_node(lost, delay_ms, monkeypatch):
+    """A member has joined the DC after four message delays, and receives the record of the loss after six."""
+    site = Site(home=lost)
+    monkeypatch.setattr("lab.simulator.scripted_cluster.MESSAGE_MS", delay_ms)
+    site.crash_and_view(lost)
+    site.run(20_000)
+    for node in set(MEMBERS) - {lost}:
+        (incident,) = site.recorded.ended[node]
+        assert [(each.service, list(each.nodes)) for each in incident.outages] == [("site", site.where("web"))]
+        assert incident.detection_ms >= 1000
+
+
+def set_role(site, role):
+    site.add("resources", f'<group id="site">{meta("site", {"target-role": role})}</group>')
+
+
+@pytest.mark.parametrize("stop_ms", [10, 600, 3000])
+def test_a_requested_stop_is_planned_downtime_however_long_it_takes(stop_ms):
+    site = Site()
+    site.results["b", "web", "stop"] = site.results["b", "ip", "stop"] = (-1, stop_ms)
+    set_role(site, "Stopped")
+    site.run(stop_ms + 8000)
+    set_role(site, "Started")
+    assert site.history() == [("site was stopped and started on request", True, ["site"])]
+    least, most = site.recorded.incidents()[0].outages[0].bounds(0, BOOT_OFFSET_MS + site.now)
+    assert 7000 <= least <= 8100
+    assert 8000 <= most - stop_ms <= 9200
+
+
+def test_a_requested_stop_that_fails_slowly_is_one_unplanned_incident():
+    site = Site()
+    site.results["b", "web", "stop"] = (1, 3000)
+    set_role(site, "Stopped")
+    assert site.history() == [("attempt to stop web on b failed (exit code 1)", False, ["site"])]
+
+
+@pytest.mark.parametrize("is_restarting", [True, False])
+def test_a_promotion_score_is_a_cause_only_while_its_service_is_up(is_restarting):
+    def score(value):
+        site.ask("b", UpdateAttribute(2, "b", f"master-{CLONED}", value, "reboot"))
+
+    tie = '<rsc_colocation id="tie" rsc="site" with-rsc="pgs" with-rsc-role="Promoted" score="INFINITY"/>'
+    site = Site(
+        tie + location("pgs", "b", 100),
+        f'<clone id="pgs">{meta("pgs", {"promotable": "true", "clone-max": "1"})}{primitive(CLONED)}</clone>',
+    )
+    score("100")
+    assert (site.history(), site.where("web")) == ([], ["b"])
+    site.results["b", CLONED, "demote"] = (-1, 3000)
+    if is_restarting:
+        changed = '<instance_attributes id="new"><nvpair id="list" name="node_list" value="a b"/></instance_attributes>'
+        site.add("resources", f'<primitive id="{CLONED}">{changed}</primitive>')
+    site.run(500)
+    score("-INFINITY")
+    site.run(6000)
+    score("100")
+    causes = f"attribute master-{CLONED} on b changed to -INFINITY", "alice changed the configuration with crm (pgs)"
+    assert site.history() == [(causes[is_restarting], is_restarting, ["pgs", "site"])]
+
+
+def test_tolerated_failures_count_towards_the_detection_time_and_downtime():
+    tolerance = (
+        '<instance_attributes id="t"><nvpair id="t1" name="tolerated-failures" value="3"/></instance_attributes>'
+    )
+    monitor = f'<operations><op id="slow" name="monitor" interval="2s">{tolerance}</op></operations>'
+    site = Site(
+        location("job", "b", 100), f'<primitive id="job" class="ocf" provider="lab" type="Sim">{monitor}</primitive>'
+    )
+    site.results["b", "job", "monitor"] = (1, 10)
+    broken_ms = site.run_until(lambda: not site.where("job"))
+    site.results.clear()
+    site.history()
+    (incident,) = site.recorded.incidents()
+    assert 6000 < broken_ms <= incident.detection_ms <= incident.outages[0].bounds(0, incident.ended)[1] < 10_000

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 from cib.property_requests import set_property
@@ -12,7 +12,7 @@ from cib.requests import Request
 from cib.values.attribute_names import promotion_score_name
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, CleanupResource, ClientRequest, Fence, UpdateAttribute
-from lab.simulator.bundles import BUNDLED, PROMOTABLE
+from lab.simulator.bundles import BUNDLED, PROMOTABLE, meta
 from lab.simulator.checks.resources import promotion_of
 from lab.simulator.combined import layout
 from lab.simulator.combined.cluster import CombinedCluster
@@ -22,7 +22,8 @@ from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE
 from lrmd.messages import inner_name
 
 OF_NODES = ("power_loss", "dc_loss", "partition", "fence", "failed_stop", "standby", "shutdown")
-OF_SERVICES = ("crash", "crash", "crash", "failed_check", "move", "parameter", "switchover")
+OF_SERVICES = ("crash", "crash", "crash", "failed_check", "move", "parameter", "switchover", "restart")
+STOPPED_MS = 3_000
 Pattern = dict[str, str]
 """The fields that a cause must have."""
 
@@ -87,6 +88,26 @@ class Actions:
         """Change a parameter of a running resource."""
         xml = f'<nvpair id="{MOVABLE}-place" value="{self._cluster.world.now}"/>'
         return self._configuring("parameter", "resources", xml, layout.GROUP, layout.GROUP)
+
+    def restart(self) -> Action:
+        """`crm resource stop`, and `start` a few seconds later."""
+        name = self._rng.choice(("mail", "dns"))
+        stop, start = (
+            self._configuring(
+                "restart",
+                "resources",
+                f'<primitive id="{name}">{meta(f"{name}-role", {"target-role": role})}</primitive>',
+                name,
+                name,
+            )
+            for role in ("Stopped", "Started")
+        )
+
+        def perform() -> None:
+            stop.perform()
+            self._cluster.world.after(STOPPED_MS, start.perform)
+
+        return replace(stop, perform=perform, causes=[*stop.causes, {"code": "restarted", "resource": name}])
 
     def switchover(self) -> Action | None:
         """Give the host of an unpromoted instance the best promotion score."""

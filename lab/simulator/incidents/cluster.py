@@ -6,6 +6,7 @@ import random
 from collections.abc import Sequence
 from dataclasses import replace
 
+from crmd.incidents.recorder import PAUSE_MS
 from lab.simulator.combined import features, layout
 from lab.simulator.combined.cluster import CombinedCluster, CombinedOnCorosync
 from lab.simulator.incidents.actions import OF_NODES, OF_SERVICES, Action, Actions
@@ -21,6 +22,9 @@ SPREAD_MS = 1_500
 DETECTION_MS = 4_000
 """Every monitor runs within this time."""
 SAMPLE_MS = 10
+SLOW_AGENT_MS = (1_000, 3_000)
+PEER_DELAYS_MS = (0, PAUSE_MS // 5, 300)
+"""With the second delay, a member reads its CIB after it has joined the DC, but before a node's loss is recorded."""
 
 
 def run_seed(seed: int, rounds: int, tally: Tally, *, verbose: bool = False) -> World:
@@ -60,9 +64,14 @@ class IncidentCluster(CombinedCluster):
         self.power_on()
         self._settle("the first start")
         self._keep_sampling()
+        usual = self.tempo.agents
+        slow = usual | dict.fromkeys(("start", "stop", "promote", "demote"), SLOW_AGENT_MS)
         for _ in range(rounds):
+            self.tempo.agents = self._chance.choice((usual, slow))
             actions = self._draw()
+            self._delay_peers(self._chance.choice(PEER_DELAYS_MS))
             self._run(actions)
+            self._delay_peers(0)
             for action in actions:
                 if action.repair is not None:
                     self._run([action.repair])
@@ -70,12 +79,21 @@ class IncidentCluster(CombinedCluster):
                 self._run([self._actions.cleanup()])
             self._settle("the repairs")
         incidents, now = self._log.incidents(), BOOT_OFFSET_MS + self.world.now
+        outages = [o for records in self._log.ended.values() for each in records if each.is_whole for o in each.outages]
         ends = [*(each.began for each in self._episodes[2:]), self.world.now]
         for episode, end in zip(self._episodes[1:], ends, strict=True):
             within = [each for each in incidents if episode.began <= each.began - BOOT_OFFSET_MS < end]
-            tally.judge(f"seed {self.world.seed} at {episode.began / 1000:.1f} s", episode, within, now)
+            label = f"seed {self.world.seed} at {episode.began / 1000:.1f} s"
+            tally.judge(label, episode, within, now)
+            tally.judge_recoveries(
+                label, episode, [o for o in outages if episode.began <= o.back_at - BOOT_OFFSET_MS < end]
+            )
         for incident in incidents:
             self.world.trace("incident", repr(incident))
+
+    def _delay_peers(self, delay_ms: int) -> None:
+        for name in self.machines:
+            self.network.slow(name, delay_ms)
 
     def _draw(self) -> list[Action]:
         """Return up to five actions that concern different services."""
@@ -117,6 +135,7 @@ class IncidentCluster(CombinedCluster):
         active = {each for each in self.instances() if each[1] not in self.scenario.fence_devices}
         self._episodes[-1].active |= active
         self._episodes[-1].ended |= self._active - active
+        self._episodes[-1].started |= active - self._active
         self._active = active
 
     def _keep_sampling(self) -> None:

@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from crmd.incidents.records import Incident
+from crmd.incidents.records import Incident, Outage
 from lab.simulator.incidents.actions import Action
 from lab.simulator.incidents.services import is_needed, service_of, with_dependents
 from lab.simulator.scenario import GUEST, LAUNCHER
 from manage.history.incidents import describe_incident
 
 UNKNOWN_MAX = 0.05
-ERRORS = ("false cause", "false outage", "missed outage", "split incident")
+ERRORS = ("false cause", "false outage", "missed outage", "false recovery", "split incident")
 
 
 @dataclass
@@ -26,6 +26,7 @@ class Episode:
     """Every instance that was active at some time, with its machine."""
     ended: set[tuple[str, str]] = field(default_factory=set)
     """The instances that ended."""
+    started: set[tuple[str, str]] = field(default_factory=set)
     has_quorum: bool = True
     """Whether any member had quorum at the end."""
 
@@ -80,6 +81,14 @@ class Tally:
         for action in episode.actions:
             if sum(action.node in each.nodes for each in incidents) > 1:
                 remark("split incident", action.node)
+
+    def judge_recoveries(self, label: str, episode: Episode, outages: Sequence[Outage]) -> None:
+        """Check the outages that ended in an episode as each member recorded them, because merging hides errors."""
+        started = {(node, service_of(name)) for node, name in episode.started}
+        for each in outages:
+            if each.lost_with in each.nodes and (each.lost_with, each.service) not in started:
+                self.counts["false recovery"] += 1
+                self.remarks.append(f"{label}: false recovery of {each.service} on {each.lost_with}")
 
 
 def _lacks_only_the_author(episode: Episode, incident: Incident) -> bool:

@@ -161,7 +161,7 @@ def test_all_interfaces_agree_with_the_actual_service_state(doors: Doors) -> Non
     lab.power_cut("node1")
     agree("waits", "is waiting for the fencing of node1", code=1)
     incidents = doors.crm("history", "incidents")[1]
-    assert re.search(r"node1 lost \(no heartbeat on any link\).*still down", incidents), incidents
+    assert re.search(r"(?s)node1 lost \(no heartbeat on any link\).*still down", incidents), incidents
     lab.fencing_refused = ""
     agree("runs", "service runs on node", code=1)
     lab.start(["node1"])
@@ -183,9 +183,13 @@ def test_all_interfaces_agree_with_the_actual_service_state(doors: Doors) -> Non
     agree("unknown", "service is in an unknown state", code=0)
 
     told = doors.crm("history", "incidents", "service")[1]
-    recovery = r"monitor of two failed on node1 \(not running\); service running on node1 after .*, downtime"
+    recovery = (
+        r"monitor of two failed on node1 \(not running\), detected within .*\n.* service recovered on node1, downtime"
+    )
     assert re.search(recovery, told), told
-    assert re.search(r"node1 lost .*; attempt to fence node1 failed .*; fenced after .*service.* on node\d after", told)
+    assert re.search(
+        r"node1 lost .*(\n.* attempt to fence node1 failed .*)+\n.* node1 fenced\n.* service recovered", told
+    )
     assert "attempt to start two on node2 failed (told to fail by" in told, told
     assert told.count("node1 lost") == 1
     (row,) = csv.DictReader(doors.crm("history", "availability", "--csv", "service")[1].splitlines())

@@ -42,6 +42,6 @@ def test_remote_node_is_managed_and_reported_like_a_member(make_site):
     site.machine.node.unplug()
     site.placed(web=tuple(site.members))
     site.lab.wait_for("the loss is told", lambda: is_told("node db7 lost"), WAIT_S)
-    site.lab.wait_for("an incident", lambda: "; fenced after" in site.here("crm history incidents"), WAIT_S)
+    site.lab.wait_for("an incident", lambda: " db7 fenced" in site.here("crm history incidents"), WAIT_S)
     assert " db7 lost (" in site.here("crm history incidents")
     assert "remote node db7 is offline: it was fenced" in site.here("crm cluster health || true")

@@ -27,7 +27,7 @@ from crmd.incidents.storage import IncidentFiles
 from crmd.running_drill_record import DrillMark
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
 from lab.soak.runner import compare
-from manage.history.incidents import Incidents, availability, describe_incident, format_bounds
+from manage.history.incidents import Incidents, availability, describe_incident, format_bounds, timeline_lines
 from pengine.causes.incident_events import Code, Occurrence, Result
 from pengine.explain.availability_types import Service, ServicePart
 from tests.unit.crmd.monitoring.test_alerts import document
@@ -70,6 +70,12 @@ def test_node_loss_is_reported_with_fencing_and_downtime():
         "n3 lost (no heartbeat on any link); fenced after 1.0 s; mail running on n2 after 3.0 s, downtime 1 to 6 s. "
         "Unresolved at the time: start n3 again"
     )
+    assert [line.strip() for line in timeline_lines(incident, 200_000)] == [
+        "n3 lost (no heartbeat on any link), detected within 1 s",
+        "+1.0 s  n3 fenced",
+        "+3.0 s  mail recovered on n2, downtime 1 to 6 s",
+        "unresolved at the time: start n3 again",
+    ]
     assert chronicle.open == []
 
 
@@ -441,3 +447,28 @@ def test_the_start_of_a_service_whose_state_was_unknown_proves_an_outage():
     look(chronicle, [], mail(state="unknown"), 5000)
     (incident,) = look(chronicle, [done(60_000, "start", "n3")], mail("n3"), 60_250)
     assert [(each.well_at, each.back_at) for each in incident.outages] == [(2750, 60_000)]
+
+
+def test_a_stored_recovery_on_the_lost_node_is_discarded():
+    true = Outage("mail", 1000, 9000, 9500, 10_000, ("n2",), "n3")
+    false = [Outage("mail", 1000, 0, 5300, 5300, ("n3",), "n3"), msgspec.structs.replace(true, well_at=3000)]
+    record = Incident(["n2"], [Step(5000, "n3 lost")], false, ended=10_000)
+    assert [each.outages for each in merged([record], 20_000)] == [[true]]
+
+
+def test_the_timeline_of_many_services_stays_short():
+    outages = [Outage(f"s{n}", 0, 1000, n * 1000, n * 1000, (f"n{n % 2}",)) for n in range(2, 50)]
+    lines = timeline_lines(Incident(["n1"], [Step(1000, "n3 lost")], [*outages, Outage("db", 0)]), 50_000)
+    assert len(lines) == 4
+    assert lines[1].endswith("more recovered on n0, downtime 1 to 48 s")
+    assert lines[3].strip() == "now  db still down, downtime at most 50 s so far"
+
+
+def test_slow_operations_do_not_turn_a_restart_into_a_lasting_stop():
+    chronicle, stopping = watching(), Service("mail", "off", False, "", ("mail",))
+    look(chronicle, [], stopping, 10_000)
+    stopped = msgspec.structs.replace(stopping, is_found_down=True)
+    look(chronicle, [done(410_000, "stop", "n3", took=400_000)], stopped, 410_250)
+    look(chronicle, [], mail(), 420_000, idle=False)
+    (incident,) = look(chronicle, [done(820_000, "start", "n3", took=400_000)], mail("n3"), 820_250)
+    assert (incident.is_planned, incident.outages[0].bounds(0, 900_000)) == (True, (10_000, 810_000))
