@@ -41,7 +41,7 @@ class Rows:
 
     def _command(self, what: str) -> list[str]:
         isolated = ["-I"] if sys.flags.isolated else []
-        return [sys.executable, *isolated, "-m", "lab.soak.client", what, "172.16.20.100", str(self._acknowledged)]
+        return [sys.executable, *isolated, "-m", "lab.soak.client", what, "172.16.20.110", str(self._acknowledged)]
 
     @contextmanager
     def written(self) -> Iterator[None]:
@@ -96,8 +96,10 @@ def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
             site.do(block("databases.md", "## Planned switchover").replacing({"node1": original}))
             first = promoted(site, "dbs", but_on=original)
             rows.go_on_and_are_all_there()
+            site.do(block("databases.md", "### Rebuilding a former primary").replacing({"node1": original}), original)
             site.do(block("databases.md", "bring the node back online").replacing({"node1": original}))
-            copy_anew(original)
+            replicates(first)
+            assert "attempt to start" not in site.do("crm history incidents")
 
             site.power_cut(first)
             second = promoted(site, "dbs", but_on=first)
@@ -145,7 +147,7 @@ def write(site: Site, client: str, value: str) -> None:
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
 def test_redis_with_a_password_keeps_its_data_after_power_loss_reboot_and_full_shutdown() -> None:
-    client = "REDISCLI_AUTH=a-long-secret redis-cli -h 172.16.20.101"
+    client = "REDISCLI_AUTH=a-long-secret redis-cli -h 172.16.20.111"
     with redis_pair() as site:
         site.everywhere(block("databases.md", "Set the same password"))
         first = give_to_the_cluster(site)
@@ -173,7 +175,7 @@ def test_redis_with_a_password_keeps_its_data_after_power_loss_reboot_and_full_s
 
 @pytest.mark.long(seconds=130, watches=WATCHED)
 def test_health_reports_broken_redis_replication_until_protected_mode_is_disabled() -> None:
-    client = "redis-cli -h 172.16.20.101"
+    client = "redis-cli -h 172.16.20.111"
     with redis_pair() as site:
         give_to_the_cluster(site)
         for name in site.names:

@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(2400)]
 AGENTS = Path("/usr/lib/ocf/resource.d/suse")
 SOURCE = os.environ.get("PACEKEEPER_SAPHANASR", "")
 SITES = {"n1": "WDF", "n2": "ROT"}
-ADDRESS = "172.16.20.102"
+ADDRESS = "172.16.20.112"
 DISK, LIVE = "/usr/sap/HA1/played", "/run/played-hana"
 INSTALLATION = f"""
 useradd --create-home --shell /bin/bash ha1adm

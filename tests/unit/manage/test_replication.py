@@ -173,6 +173,11 @@ def test_a_database_without_evidence_is_reported_as_not_checked(agent: str) -> N
     assert [level for level, _ in said(cib(agent, {}), is_live=False)] == ["?"]
 
 
+def test_a_standby_outside_node_list_is_not_said_to_be_disconnected() -> None:
+    ((level, why),) = said(cib("pgsql", {"node_list": "other"}, noted="HS:alone"))
+    assert (level, "is not in node_list" in why) == ("?", True)
+
+
 def test_a_disconnected_postgresql_standby_is_reported() -> None:
     assert said(cib("pgsql", {}, noted="HS:alone")) == [("wrong", "HS:alone")]
     assert said(cib("pgsql", {}, noted="STREAMING|SYNC").replace(b"db-status", b"db-data-status")) == [("well", "")]
