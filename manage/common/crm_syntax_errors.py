@@ -8,7 +8,10 @@ from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
     import difflib
+
+    from manage.common import secrets_in_lines
 else:
+    secrets_in_lines = on_demand("manage.common.secrets_in_lines")
     difflib = on_demand("difflib")
 
 
@@ -20,6 +23,8 @@ class LanguageError(Exception):
 
     `syntax` is true if the line would be invalid in any configuration. When several objects are loaded together,
     `about` is the object that failed.
+
+    The error's text and its pointer hide the line's secrets, because they may end up in a deployment log.
     """
 
     def __init__(
@@ -45,18 +50,18 @@ class LanguageError(Exception):
         """The offending word. A caller that has the line uses it to set `start` and `end`."""
 
     def __str__(self) -> str:
-        if not self.subject:
-            return self.message
-        return f"{'syntax in ' if self.syntax else ''}{self.subject}: {self.message}"
+        message = secrets_in_lines.masked_message(self.message, self.line, self.start, self.end)
+        return f"{'syntax in ' if self.syntax else ''}{self.subject}: {message}" if self.subject else message
 
     def pointer(self) -> list[str]:
         """Return the line, shortened if it is long, and a second line with carets under the offending word."""
         if self.start < 0:
             return []
-        left = max(0, self.start - 50)
-        shown = self.line.replace("\t", " ").replace("\n", " ")[left : left + 100]
-        width = max(1, min(self.end, left + 100) - self.start)
-        return [f"  {shown}", "  " + " " * (self.start - left) + "^" * width]
+        line, start, end = secrets_in_lines.masked_line(self.line, self.start, self.end)
+        left = max(0, start - 50)
+        shown = line.replace("\t", " ").replace("\n", " ")[left : left + 100]
+        width = max(1, min(end, left + 100) - start)
+        return [f"  {shown}", "  " + " " * (start - left) + "^" * width]
 
 
 def did_you_mean(word: str, known: list[str] | tuple[str, ...]) -> str:

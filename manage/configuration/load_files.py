@@ -9,6 +9,7 @@ from msgspec import Struct
 from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
 from ipc import exit_codes
 from manage.common.crm_syntax_errors import LanguageError
+from manage.common.secrets_in_lines import masked_message
 from manage.common.tool_error import Failure
 from manage.configuration.load_objects import update_from_xml
 from manage.configuration.working_copy import WorkingCopy
@@ -16,7 +17,6 @@ from manage.language.keywords import is_object_word
 from manage.language.line_continuation import line_at, logical_lines
 from manage.language.parse import parse_line
 from manage.language.parsed_objects import ConfigurationObject
-from manage.language.secret_values import masked_text
 
 
 def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:
@@ -40,7 +40,10 @@ def configuration_of(data: bytes, name: str) -> Element:
     try:
         element = parse_xml(data, name)
     except MalformedXml as error:
-        raise Failure(exit_codes.ERROR, f"not well-formed XML: {error}") from None
+        text = data.decode(errors="replace")  # The parser quotes the word after an unescaped & or quotation mark.
+        position, _, problem = str(error).rpartition(": ")
+        problem = masked_message(problem, text, 0, len(text))
+        raise Failure(exit_codes.ERROR, f"not well-formed XML: {position}: {problem}") from None
     source = element if element.tag == "configuration" else element.find("configuration")
     if source is None:
         wanted = "expected a <cib> or <configuration> element"
@@ -83,8 +86,7 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
         except LanguageError as error:
             place = line_at(text, number, error.start)
             hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
-            pointer = error.pointer() if masked_text(line) == line else ()  # The output may go to a deployment log.
-            problems += [f"{source}:{place}: {error}{hint}", *pointer]
+            problems += [f"{source}:{place}: {error}{hint}", *error.pointer()]
         remarks = []
     if problems:
         sentence = f"{source} has syntax errors; nothing was loaded"
