@@ -1,0 +1,103 @@
+"""Moves a resource parameter between the CIB and the nodes' secret files.
+
+The files are written before the CIB refers to them, and removed after it has stopped doing so. A dry run changes only
+its copy of the CIB. All functions raise Failure.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ipc import exit_codes
+from ipc.access.secret_files import MARK
+from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
+from manage.actions.secrets import Delivery, Secret, other_nodes
+from manage.cib_backend import Backend
+from manage.configuration.working_copy import WorkingCopy
+
+_TAG = "instance_attributes"
+
+
+class StoredSecret(Struct, frozen=True):
+    """The result of storing a secret."""
+
+    delivery: Delivery
+    is_changed: bool
+    is_replaced: bool
+    """Whether a different value existed, which a running resource still uses."""
+
+
+def require_primitive(backend: Backend, resource: str) -> None:
+    if find_resource(read_copy(backend), resource).tag not in ("primitive", "template"):
+        raise ActionError(exit_codes.ERROR, f"'{resource}' is not a primitive, so it has no agent parameters")
+
+
+def store_secret(backend: Backend, secret: Secret, value: str) -> StoredSecret:
+    """Write the secret files. The resource need not exist yet."""
+    nodes = other_nodes(backend)
+    is_same, exists = secret.has_value(value, nodes), os.path.exists(secret.path)
+    # Even an unchanged value must replace the value of an offline node.
+    delivery = Delivery([], []) if backend.is_dry_run else secret.write(value, nodes)
+    return StoredSecret(delivery, not is_same, exists and not is_same)
+
+
+def set_secret(backend: Backend, secret: Secret, value: str, *, force: bool) -> StoredSecret:
+    """Write the secret files, and make the parameter refer to them."""
+    stored = store_secret(backend, secret, value)
+    if _in_cib(backend, secret) == MARK:
+        return stored
+    _write(backend, secret, MARK, force)
+    return replace(stored, is_changed=True)
+
+
+def stash_secret(backend: Backend, secret: Secret, *, force: bool) -> StoredSecret:
+    """Move a parameter's value from the CIB to the secret files."""
+    value = _in_cib(backend, secret)
+    if value is None:
+        raise ActionError(exit_codes.ERROR, f"'{secret.resource}' has no parameter '{secret.name}'")
+    if value == MARK:
+        raise ActionError(exit_codes.ERROR, f"'{secret.name}' is already stored as a secret")
+    return set_secret(backend, secret, value, force=force)
+
+
+def remove_secret(backend: Backend, secret: Secret, *, unstash: bool, force: bool) -> Delivery:
+    """Remove the secret files. Move the value into the CIB if `unstash` is set, and otherwise delete the parameter."""
+    if _in_cib(backend, secret) != MARK:
+        advice = f": run 'crm resource param {secret.resource} delete {shlex.quote(secret.name)}' to delete it"
+        raise ActionError(exit_codes.ERROR, f"'{secret.name}' is not stored as a secret{'' if unstash else advice}")
+    value = secret.read() if unstash else None
+    if not backend.is_dry_run:
+        _require_permission(secret)
+    _write(backend, secret, value, force)
+    return Delivery([], []) if backend.is_dry_run else secret.remove(other_nodes(backend))
+
+
+def _in_cib(backend: Backend, secret: Secret) -> str | None:
+    return get_parameter(find_resource(read_copy(backend), secret.resource), _TAG, secret.name)
+
+
+def _write(backend: Backend, secret: Secret, value: str | None, force: bool) -> None:
+    def change(copy: WorkingCopy) -> None:
+        element = find_resource(copy, secret.resource)
+        if value is None:
+            delete_parameter(copy, element, _TAG, secret.name)
+        else:
+            set_parameter(copy, element, _TAG, secret.name, value, join=True)
+
+    edit(backend, change, force)
+
+
+def _require_permission(secret: Secret) -> None:
+    try:
+        os.stat(secret.path)
+    except FileNotFoundError:
+        return
+    except PermissionError:
+        pass
+    if not os.access(os.path.dirname(secret.path), os.W_OK | os.X_OK):
+        raise ActionError(exit_codes.ERROR, f"only root can remove {secret.path}: nothing was changed")
