@@ -11,6 +11,8 @@ command's arguments and environment.
 - `status`: the cluster status as text, HTML, XML or JSON
 - `simulation`: predictions and explanations of scheduler results
 - `actions`: operations such as move, restart and fence
+- `effects`: whether a command succeeded, and what it would interrupt
+- `apply`: making the configuration equal to a file
 - `history`: past events, from logs and saved scheduler inputs
 - `replication`: the replication state of promotable resources
 - `drill`: simulated and live failure tests

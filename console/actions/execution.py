@@ -14,23 +14,29 @@ from console.actions.dry_run import MemoryBackend
 from console.actions.job_records import DONE, FAILED, Change, Job
 from crmd.client import Client, ClientError
 from ipc import exit_codes
-from manage.actions.change_result_summary import StateBeforeChange, outcome
-from manage.actions.wait_idle import PendingActions, wait_until_idle
+from manage.actions.resource_move import MoveUndone
+from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
-from manage.configuration.predicted_actions import explanation_of
 from manage.configuration.working_copy import WorkingCopy
+from manage.effects.goals import Goal, Wanted
+from manage.effects.service_states import ServiceStates
+from manage.effects.watching import ChangeWatch
 from manage.status.acl_filtered import with_membership
-from manage.status.model import ClusterStatus, ResourceView
 from manage.status.queries import active_nodes
-from manage.status.reader import read_status
-from manage.status.resource_location import find_views
 
 UNDO_JOB = "change.take-back"
 """The action that undoes a job. Its `name` is the job ID."""
 MISHAPS_MAX = 20
+_WANTED = {
+    "resource.start": Wanted.STARTED,
+    "resource.restart": Wanted.RESTARTED,
+    "resource.stop": Wanted.STOPPED,
+    "resource.promote": Wanted.PROMOTED,
+    "resource.demote": Wanted.DEMOTED,
+}
 _CONNECTION_LOST = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
 """Exit codes that mean the connection was lost, so that the result of the action is unknown."""
 
@@ -51,6 +57,9 @@ class _NotifyingBackend(Backend):
             self._tell()
         return results
 
+    def is_filtered(self) -> bool:
+        return isinstance(self._backend, _PartialViewBackend)
+
     def client(self) -> Client:
         return self._backend.client()
 
@@ -60,6 +69,9 @@ class _PartialViewBackend(_NotifyingBackend):
 
     def read(self) -> bytes:
         return with_membership(super().read(), self.client().state())
+
+    def is_filtered(self) -> bool:
+        return True
 
 
 def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None]) -> None:
@@ -73,12 +85,11 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[
     try:
         if backend.live:
             with backend.client():
-                backend = _PartialViewBackend(backend, lambda: None) if job.sees_a_part else backend
-                before = StateBeforeChange.now(backend)
-                _work(backend, job, kind, keep, before.data)
+                backend = (_PartialViewBackend if job.sees_a_part else _NotifyingBackend)(backend, lambda: None)
+                watch = ChangeWatch(backend)
+                _work(backend, job, kind, keep, watch.data)
                 if not kind.leads_nowhere:
-                    wait_until_idle(backend, lambda progress: _report_pending(job, progress))
-                    _compare(backend, job, before)
+                    _await_verdict(watch, job)
                 state = FAILED if job.mishaps else DONE
         else:
             _work(backend, job, kind, keep, backend.read())
@@ -87,6 +98,8 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[
         for detail in error.details if isinstance(error, Failure | ClientError) else ():
             job.add_message(detail)
         job.add_message(str(error))
+        if isinstance(error, MoveUndone):
+            job.written = None  # No part of the request remains in effect.
         job.is_known = job.written is None or getattr(error, "rc", 0) not in _CONNECTION_LOST
     except Exception as error:
         job.add_message(f"internal error in the console: {error!r}")
@@ -96,20 +109,29 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[
         job.state = state
 
 
-def _report_pending(job: Job, progress: object) -> None:
-    if isinstance(progress, PendingActions):
+def _await_verdict(watch: ChangeWatch, job: Job) -> None:
+    """Record in the job every difference between the requested or predicted result and the actual result."""
+
+    def report(progress: PendingActions) -> None:
         job.add_message(f"Pending after {progress.after_s:.0f} s: {', '.join(progress.plans)}")
 
-
-def _compare(backend: Backend, job: Job, before: StateBeforeChange) -> None:
-    """Record in the job every difference between the predicted and the actual result."""
-    unmet = unmet_goals(backend.read(), job.order, with_reasons=not job.sees_a_part)
-    # Explaining why a service is stopped requires read access to the whole CIB.
-    came = outcome(backend, before, () if unmet or job.sees_a_part else job.promised)
-    job.mishaps, job.holds = [*came.mishaps[:MISHAPS_MAX], *unmet[:MISHAPS_MAX]], bool(unmet)
-    for sentence in () if job.sees_a_part else (*came.others, *came.unserved):
+    promised = [Goal(Wanted.SERVED, name) for name in job.promised]
+    verdict = watch.wait([*_goals(job.order, watch.before), *promised], report)
+    job.mishaps, job.holds = [*verdict.mishaps[:MISHAPS_MAX], *verdict.problems[:MISHAPS_MAX]], bool(verdict.unmet)
+    for sentence in () if job.sees_a_part else (*verdict.others, *verdict.failed_monitors, *verdict.unserved):
         job.add_message(sentence)
     job.told += job.mishaps
+
+
+def _goals(order: Order, before: ServiceStates) -> list[Goal]:
+    if order.action == "node.standby":
+        return [Goal(Wanted.EVACUATED, node=order.name)]
+    if order.action == "resource.ban":
+        nodes = [order.node] if order.node else before.active_on(order.name)
+        return [Goal(Wanted.BANNED, order.name, node) for node in nodes]
+    if order.action in _WANTED:
+        return [Goal(_WANTED[order.action], name) for name in order.names]
+    return [Goal(Wanted.CONFIRMED)]
 
 
 def _work(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None], before: bytes) -> None:
@@ -146,48 +168,3 @@ def _record_undo(
     if touched_names(WorkingCopy.between(parse_xml(change.before), parse_xml(change.after))):
         keep(change)
         job.back = Order(UNDO_JOB, job.id)
-
-
-# Checks of the requested state, made when the cluster is idle.
-
-
-_RUNS = ("resource.start", "resource.restart")
-_RESTS = ("resource.stop",)
-_PROMOTED = "Promoted"
-
-
-def unmet_goals(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
-    """Return a message for each resource that did not reach the requested state in the CIB `data`."""
-    if order.action == "node.standby":
-        return _still_there(data, order.name)
-    if order.action not in (*_RUNS, *_RESTS, "resource.promote", "resource.ban"):
-        return []
-    status, found = read_status(data), []
-    for name in order.names:
-        is_so, words = _check_goal(status, order, name)
-        if not is_so:
-            found.append(f"{name} {words}" + (f": {explanation_of(data, name)[0]}" if with_reasons else ""))
-    return found
-
-
-def _check_goal(status: ClusterStatus, order: Order, name: str) -> tuple[bool, str]:
-    """Return whether a resource is in the requested state, and the message to show if it is not."""
-    views = find_views(status.resources, name)
-    nodes = [node.name for view in views for node in view.running_on()]
-    if order.action in _RUNS:
-        return bool(nodes), "is not running"
-    if order.action in _RESTS:
-        return not nodes, f"still runs on {', '.join(nodes)}"
-    if order.action == "resource.promote":
-        return any(_is_promoted(view) for view in views), "is not promoted on any node"
-    return order.node not in nodes, f"still runs on {order.node}"
-
-
-def _is_promoted(view: ResourceView) -> bool:
-    return any(each.role == _PROMOTED and each.nodes for each in view.primitives())
-
-
-def _still_there(data: bytes, node: str) -> list[str]:
-    view = next((each for each in read_status(data).nodes if each.name == node), None)
-    names = [each.id for each in view.running if not each.internal] if view is not None else []
-    return [f"{', '.join(names)} still {'runs' if len(names) == 1 else 'run'} on {node}"] if names else []

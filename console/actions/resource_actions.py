@@ -9,10 +9,11 @@ from console.actions.definitions import ActionDefinition, Order, ProgressCallbac
 from console.actions.dry_run import MemoryBackend
 from crmd.client import ClientError
 from manage.actions.cleanup_targets import check_resource
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failure_cleanup import clean_up_failures
-from manage.actions.move_and_ban import Constrained, ban_from_node, check_move, finish_move, move
-from manage.actions.move_constraints import clear
+from manage.actions.move_and_ban import Constrained, ban_from_node, move
+from manage.actions.move_constraints import clear_leftovers
+from manage.actions.resource_move import check_move, move_and_wait
 from manage.actions.resource_parameters import find_resource, set_meta_of
 from manage.actions.resource_roles import find_unmanaged, set_promotion
 from manage.actions.restart_with_ban import restart_with_expiring_ban
@@ -43,21 +44,13 @@ def _restart(backend: Backend, order: Order, tell: ProgressCallback) -> None:
 def _move(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     def change(copy: WorkingCopy) -> Constrained:
         moved = move(copy, order.name, order.node)
-        check_move(copy, moved, order.node)
+        check_move(copy, moved)
         return moved
 
-    moved = edit(backend, change)
-    if not backend.live:
-        tell(moved.text)
-        return
-    settled = finish_move(backend, order.name, lambda told: tell(told.text), node=order.node, left=moved.left)
-    where = f"on {', '.join(settled.nodes)}" if settled.nodes else "nowhere"
-    if not settled.is_there:
-        raise ActionError(1, f"{order.name} was not moved: it runs {where}; the constraint was removed")
-    tell(
-        f"{order.name} runs {where}"
-        + ("; the location constraint was kept to prevent failback" if settled.is_held else "")
-    )
+    if backend.live:
+        tell(move_and_wait(backend, order.name, order.node, lambda told: tell(told.text)).text)
+    else:
+        tell(edit(backend, change).text)
 
 
 def _ban(backend: Backend, order: Order, tell: ProgressCallback) -> None:
@@ -66,7 +59,7 @@ def _ban(backend: Backend, order: Order, tell: ProgressCallback) -> None:
 
 def _clear(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     def change(copy: WorkingCopy) -> list[str]:
-        return clear(copy, find_resource(copy, order.name).get("id", ""))
+        return clear_leftovers(copy, find_resource(copy, order.name).get("id", ""))
 
     removed = edit(WithoutStatus(backend), change)
     tell(f"{', '.join(removed)} removed" if removed else f"{order.name} has no move or ban constraints")

@@ -35,6 +35,7 @@ from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import preview_url, render
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
+from manage.actions.resource_move import can_move
 from manage.common.tool_error import Failure
 from manage.status.node_patching import BEGIN, EMPTY, MOVING
 from manage.status.resource_location import find_views
@@ -45,6 +46,8 @@ PROGRAM_S = 100.0
 _ORDER_BYTES_MAX = 64 << 10
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 """HTTP statuses by exit code. Other errors map to 422."""
+_CHECKED_MOVES_MAX = 3000
+"""The largest product of destinations, nodes and resources for which the page thread simulates every move."""
 _WHERE = ("resource.move", "resource.ban")
 """The actions whose preview page offers a choice of nodes."""
 _WAITS = "x-waits"
@@ -214,7 +217,11 @@ def _node_alternatives(snapshot: Snapshot, order: Order) -> list[Order]:
     left_out = {order.node, *there} if order.action == "resource.move" else {order.node}
     usable = (node for node in snapshot.brief_status.nodes if node.online and not node.standby)
     left_out.update(bundle_nodes(snapshot.reading.document))
-    return [Order(order.action, order.name, node.name) for node in usable if node.name not in left_out]
+    names, summary = [node.name for node in usable if node.name not in left_out], snapshot.brief_status.summary
+    is_cheap = len(names) * summary.nodes * summary.resources <= _CHECKED_MOVES_MAX
+    if order.action == "resource.move" and snapshot.is_whole and is_cheap:
+        names = [name for name in names if can_move(snapshot.reading.document.root, order.name, name)]
+    return [Order(order.action, order.name, name) for name in names]
 
 
 def _is_among(action: str, orders: Iterable[Order]) -> bool:

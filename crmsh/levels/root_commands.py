@@ -52,7 +52,8 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 def report_leftover_constraints(session: ShellSession) -> None:
     """Report the constraints from earlier moves and bans that still restrict placement."""
-    if b'"cli-' not in session.backend.read():
+    data = session.backend.read()
+    if b'"cli-' not in data and b"-stopped-by-" not in data:
         return
     for left in move_constraints.leftovers(edit_configuration.read_copy(session.backend)):
         session.info(left.remedy.after(left.text))

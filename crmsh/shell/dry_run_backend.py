@@ -103,7 +103,8 @@ class DryRunBackend(Backend):
         if not self.live:
             raise unsupported()
         client = copy.copy(self.real.client())
-        client.intercept = self._intercept
+        inner = client.intercept
+        client.intercept = lambda request: self._intercept(request) or inner(request)
         return client
 
     def _intercept(self, request: ClientRequest) -> ClientReply | None:

@@ -22,8 +22,7 @@ from ipc.system.node_name import local_node_name
 from manage.actions.constraint_listing import add_listing, listing
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
-from manage.actions.resource_restart import RestartProgress, require_active_nodes, restart, restart_on
-from manage.actions.wait_idle import OperationFailed
+from manage.actions.resource_restart import Recovered, RestartProgress, require_active_nodes, restart, restart_on
 from manage.agents.manual_operations import operation_of
 from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
 from manage.cib_backend import Backend, BackendError
@@ -32,12 +31,10 @@ from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.configuration.option_listing import DEVICE_OPTION_LIST, PRIMITIVE_OPTION_LIST, options_text, options_xml
-from manage.configuration.predicted_actions import explanation_of
 from manage.configuration.sections import CONTAINERS
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.agent_names import full_name
 from manage.status.display_options import ShowOptions
-from manage.status.queries import active_nodes
 from manage.status.reader import read_status
 from manage.status.resource_location import find_views, location_lines, places_of
 from manage.status.resource_text import resource_item
@@ -422,25 +419,21 @@ def _restart(call: ToolCall, backend: Backend) -> int:
     before = require_active_nodes(copy, given, node)
     node = node or (before[0] if given != name else "")
     tell = _print_failure if call.given.has("quiet") else _print_progress
+    limit_s = _limit_ms(call) / 1000 if call.given.has("timeout") else None
     if node:
-        restart_on(backend, given, node, tell, force=force, limit_ms=_limit_ms(call))
+        restart_on(backend, given, node, tell, force=force, limit_s=limit_s)
     else:
-        restart(backend, [name], tell, force=force, limit_ms=_limit_ms(call))
-    data = backend.parsed()
-    call.inform("".join(f"{line}\n" for line in location_lines(data, name)[0]))
-    after = {place for place, _ in places_of(data, name)}
-    if not after or (node and node not in after and len(after) < len(active_nodes(copy.cib, name))):
-        reason, *_ = explanation_of(data, name, node)
-        raise ActionError(exit_codes.ERROR, f"'{name}' does not run after its restart: {reason}")
+        restart(backend, [name], tell, force=force, limit_s=limit_s)
+    call.inform("".join(f"{line}\n" for line in location_lines(backend.parsed(), name)[0]))
     return exit_codes.OK
 
 
 def _print_progress(told: RestartProgress) -> None:
-    write_message(sys.stderr, "WARNING" if isinstance(told, OperationFailed) else "INFO", told.text)
+    write_message(sys.stderr, "WARNING" if isinstance(told, Recovered) else "INFO", told.text)
 
 
 def _print_failure(told: RestartProgress) -> None:
-    if isinstance(told, OperationFailed):
+    if isinstance(told, Recovered):
         _print_progress(told)
 
 

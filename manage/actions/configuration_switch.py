@@ -17,11 +17,12 @@ from cib.requests import Request, Write
 from cib.tree.xml import Element, without_status
 from cib.values.attribute_names import base_name
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
-from manage.actions.resource_parameters import set_meta_of
+from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.move_constraints import MoveConstraint, leftovers, lift_ban
+from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily, temporary_stops
 from manage.cib_backend import Backend, BackendError, read_cib
-from manage.configuration.commit import Conflict, commit, rebased
 from manage.configuration.fencing_check import is_without_target
+from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
@@ -98,11 +99,23 @@ def reject_unmanaged(removals: Removals) -> None:
 
 
 def with_stopped(cib: Element, resources: list[str]) -> WorkingCopy:
-    """Return a working copy in which the resources have the target role Stopped."""
+    """Return a working copy in which the resources are stopped temporarily."""
     copy = WorkingCopy(cib)
+    nesting = Nesting.of(copy.root)
     for name in resources:
-        set_meta_of(copy, name, "target-role", "Stopped")
+        for each in dict.fromkeys((*nesting.primitives(name), name)):  # This preserves a bundled primitive's own role.
+            stop_temporarily(copy, each, "apply")
     return copy
+
+
+def without_temporary_stops(cib: Element) -> tuple[Element, list[MoveConstraint]]:
+    """Return a CIB in which the stops of unfinished applies and restarts have ended, and a list of those stops."""
+    copy = WorkingCopy(cib, with_status=False)
+    found = [each for each in leftovers(copy) if each.procedure in ("apply", "restart")]
+    for each in found:
+        lift_ban(copy, each.constraint)
+    end_temporary_stops(copy, {each.resource for each in found})
+    return (WorkingCopy.between(cib, copy.cib).cib if found else cib), found
 
 
 def try_change(backend: Backend, change: WorkingCopy, *, force: bool) -> None:
@@ -124,44 +137,45 @@ def switch_configuration(
 
     If someone else changes the configuration first, `prepare` is called again. To stop resources before the change
     deletes them, pass `await_stop`, a callback that waits until they have stopped. If the change then fails, their
-    target roles are restored. Raises Failure or Conflict.
+    target roles are restored. `prepare` must start from `without_temporary_stops`. Raises Failure or Conflict.
     """
-    restart: WorkingCopy | None = None
+    stopped = False
     try:
         for _ in range(ATTEMPTS):
             current = read_cib(backend)
-            change = prepare(current if restart is None else rebased(restart, current).root)
-            if change is None:
+            if (change := prepare(current)) is None:
                 return None
             running = removals_of(change).running if await_stop is not None and backend.live else []
             if not running:
                 if _write_if_current(backend, current, change.cib, force=force):
-                    restart = None
+                    stopped = False
                     return change
-            elif restart is not None:
+            elif stopped:
                 raise ActionError(exit_codes.ERROR, f"{', '.join(running)} did not stop: run 'crm status' for details")
             elif await_stop is not None:
-                try_change(backend, change, force=force)
-                stopped = with_stopped(current, running).cib
-                if _write_if_current(backend, current, stopped, force=force):
-                    restart = WorkingCopy.between(stopped, current)
+                try_change(backend, WorkingCopy.between(current, change.cib), force=force)
+                if _write_if_current(backend, current, with_stopped(current, running).cib, force=force):
+                    stopped = True
                     await_stop(running)
         raise ActionError(exit_codes.TRY_AGAIN, "other clients keep changing the configuration: try again later")
     finally:
-        if restart is not None:
-            _restore_target_roles(backend, restart, force=force)
+        if stopped:
+            _restore_target_roles(backend, force=force)
 
 
-def _restore_target_roles(backend: Backend, restart: WorkingCopy, *, force: bool) -> None:
+def _restore_target_roles(backend: Backend, *, force: bool) -> None:
     try:
-        commit(restart, backend, force)
-    except (Conflict, BackendError) as error:
-        cause = f"another client changed {', '.join(error.objects)}" if isinstance(error, Conflict) else error.text
+        edit(backend, lambda copy: end_temporary_stops(copy, _stopped_by_apply(copy)), force)
+    except BackendError as error:
         raise ActionError(
             exit_codes.ERROR,
             "resources were stopped so that they could be removed, and may still have "
-            f"target-role=Stopped: {cause}. Check them with 'crm status'",
+            f"target-role=Stopped: {error.text}. Apply the new or the previous file again",
         ) from None
+
+
+def _stopped_by_apply(copy: WorkingCopy) -> list[str]:
+    return [each.resource for each in temporary_stops(copy.cib) if each.mark.procedure == "apply"]
 
 
 def _write_if_current(backend: Backend, current: Element, wanted: Element, *, force: bool) -> bool:

@@ -27,12 +27,12 @@ def read_copy(backend: Backend) -> WorkingCopy:
 
 def set_property(backend: Backend, name: str, value: str, force: bool = False) -> None:
     """Set a cluster property. Raises the same errors as `edit`."""
-    content = AttributeSet("property", pairs=(Pair(name, value),))
+    edit(backend, lambda copy: put_property(copy, name, value), force)
 
-    def change(copy: WorkingCopy) -> None:
-        copy.put(Properties("property", content), update=True)
 
-    edit(backend, change, force)
+def put_property(copy: WorkingCopy, name: str, value: str) -> None:
+    """Set a cluster property in a working copy."""
+    copy.put(Properties("property", AttributeSet("property", pairs=(Pair(name, value),))), update=True)
 
 
 def edit(

@@ -35,9 +35,8 @@ def clean_up_failures(backend: Backend, resource: str, node: str = "") -> None:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-def clean_up_new_start_failures(backend: Backend, earlier: Element) -> None:
-    """Clean up the failures that keep resources from starting, but only those that have occurred since the CIB snapshot
-    `earlier`.
+def clean_up_new_failures(backend: Backend, earlier: Element) -> None:
+    """Clean up the failures that have occurred since the CIB snapshot `earlier`.
 
     Failed stops are not cleaned up, because the resource may still be active. Raises BackendError.
     """
@@ -46,7 +45,7 @@ def clean_up_new_start_failures(backend: Backend, earlier: Element) -> None:
     configured = {each.id for top in status.resources for each in top.primitives() if not each.orphaned}
     blocked = {each.resource for each in status.failures if each.task == "stop"}
     for each in status.failures:
-        is_new = not each.interval_ms and (each.node, each.key, each.call) not in known
+        is_new = (each.node, each.key, each.call) not in known
         if is_new and each.resource not in blocked and {each.resource, base_name(each.resource)} & configured:
             clean_up_failures(backend, base_name(each.resource), each.node)
 

@@ -14,10 +14,12 @@ from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from manage.actions import rolling_restart_record
 from manage.actions.edit_configuration import ActionError
+from manage.actions.temporary_stops import end_temporary_stops, temporary_stops
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy, advise
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import section_for
+from manage.configuration.temporary_marks import COMMANDS, RESTART_SUFFIX, Procedure, procedure_of
 from manage.configuration.working_copy import WorkingCopy
 
 _PREFER, _BAN = "cli-prefer-", "cli-ban-"
@@ -50,7 +52,8 @@ def lifetime_end(text: str, now: datetime.datetime) -> str:
     return f"{end.astimezone(datetime.UTC).strftime('%Y-%m-%d %H:%M:%S')}Z"
 
 
-def _checked_node(copy: WorkingCopy, node: str) -> str:
+def checked_node(copy: WorkingCopy, node: str) -> str:
+    """Return a node's name as the configuration spells it. Raises ActionError."""
     if (found := copy.find_node(node)) is not None:
         return found.get("uname") or node
     if node not in (known := copy.all_node_names()):
@@ -95,8 +98,8 @@ def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, sco
 
 def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
     """Create a `cli-prefer-` constraint for a node, remove any ban from that node, and return the new ID."""
-    node = _checked_node(copy, node)
-    made = _move_constraints_of(copy, resource)
+    node = checked_node(copy, node)
+    made = move_constraints_of(copy, resource)
     others = [each.get("id", "") for each in made if each.get("id", "").startswith(_PREFER) or node_of(each) == node]
     _drop(copy, [f"cli-prefer-{resource}", f"cli-ban-{resource}-on-{node}", *others])
     _constrain(copy, f"cli-prefer-{resource}", resource, node, "INFINITY", role, end)
@@ -105,7 +108,7 @@ def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", e
 
 def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
     """Create a `cli-ban-` constraint for a node and return its ID."""
-    node = _checked_node(copy, node)
+    node = checked_node(copy, node)
     identifier = f"cli-ban-{resource}-on-{node}"
     _drop(copy, [identifier])
     _constrain(copy, identifier, resource, node, "-INFINITY", role, end)
@@ -118,7 +121,7 @@ def ban_for_restart(copy: WorkingCopy, resource: str, node: str) -> str:
     Existing bans are not affected. Remove the constraint with `lift_ban`. If the caller dies first, the constraint
     remains like any other ban, and `crm resource clear` removes it.
     """
-    identifier = f"{_BAN}{resource}-on-{node}-for-restart"
+    identifier = f"{_BAN}{resource}-on-{node}{RESTART_SUFFIX}"
     _drop(copy, [identifier])
     _constrain(copy, identifier, resource, node, "-INFINITY", "Started", "")
     return identifier
@@ -132,13 +135,30 @@ def lift_ban(copy: WorkingCopy, identifier: str) -> None:
 def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
     """Remove a resource's move and ban constraints, optionally for one node only. Return their IDs."""
     if node:
-        node = _checked_node(copy, node)
+        node = checked_node(copy, node)
     return _drop(
-        copy, [each.get("id", "") for each in _move_constraints_of(copy, resource) if node in ("", node_of(each))]
+        copy, [each.get("id", "") for each in move_constraints_of(copy, resource) if node in ("", node_of(each))]
     )
 
 
-def _move_constraints_of(copy: WorkingCopy, resource: str) -> list[Element]:
+def clear_leftovers(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
+    """Like `clear`, but without a node also end the temporary stops of the resource and its members.
+
+    Return a description of each removed item.
+    """
+    nesting = Nesting.of(copy.root)
+    names = () if node else (resource, *nesting.members(resource), *nesting.primitives(resource))
+    stops = [f"the temporary stop of {each.resource}" for each in end_temporary_stops(copy, names)]
+    return [*clear(copy, resource, node), *stops]
+
+
+def clear_preferences(copy: WorkingCopy, resource: str) -> None:
+    """Remove a resource's `cli-prefer-` constraints, and keep its bans."""
+    names = (each.get("id", "") for each in move_constraints_of(copy, resource))
+    _drop(copy, [name for name in names if name.startswith(_PREFER)])
+
+
+def move_constraints_of(copy: WorkingCopy, resource: str) -> list[Element]:
     """Return the constraints that `move` and `ban` created for a resource or its enclosing clone.
 
     They are found even if the resource has since been renamed.
@@ -175,18 +195,28 @@ def node_of(element: Element) -> str:
 
 
 class MoveConstraint(Struct, frozen=True):
-    """A constraint that remains from an earlier move or ban."""
+    """A constraint that remains from an earlier move or ban, or the temporary stop of an unfinished procedure."""
 
     constraint: str
+    """The constraint's ID, or "" for a stop."""
     resource: str
+    procedure: Procedure | None = None
+    """The procedure that has not removed this item, because it is still running or was killed."""
 
     @property
     def text(self) -> str:
-        return f"constraint {self.constraint} remains from an earlier move or ban"
+        if self.procedure is None:
+            return f"constraint {self.constraint} remains from an earlier move or ban"
+        state = f"has the constraint {self.constraint} from" if self.constraint else "was stopped by"
+        return f"{self.resource} {state} an unfinished '{COMMANDS[self.procedure]}'"
 
     @property
     def remedy(self) -> Remedy:
-        """The advice for removing the constraint."""
+        """The advice for removing the item."""
+        if self.procedure is not None:
+            instruction = "If that command is no longer running, repeat it or undo it"
+            risk = "This also removes the resource's other moves and bans."
+            return advise(instruction, "crm resource clear", self.resource, risk=risk)
         if self.constraint.startswith(rolling_restart_record.BAN_PREFIX):
             instruction = "When all replicas are in sync, delete this ban of an aborted rolling restart"
             risk = "Promoting an instance that is not in sync loses data."
@@ -195,5 +225,11 @@ class MoveConstraint(Struct, frozen=True):
 
 
 def leftovers(copy: WorkingCopy) -> list[MoveConstraint]:
-    """Return the constraints that remain from earlier moves and bans."""
-    return [MoveConstraint(each.get("id", ""), each.get("rsc", "")) for each in _move_constraints(copy)]
+    """Return everything that `crm resource clear` removes."""
+    return [
+        *(
+            MoveConstraint(each.get("id", ""), each.get("rsc", ""), procedure_of(each))
+            for each in _move_constraints(copy)
+        ),
+        *(MoveConstraint("", each.resource, each.mark.procedure) for each in temporary_stops(copy.cib)),
+    ]

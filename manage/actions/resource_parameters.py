@@ -12,6 +12,7 @@ from manage.actions.edit_configuration import ActionError
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.attribute_precedence import has_rule, in_order, override_notices
 from manage.configuration.sections import RESOURCES
+from manage.configuration.temporary_marks import StopMark
 from manage.configuration.working_copy import WorkingCopy
 
 SET_TAGS = ("instance_attributes", "meta_attributes", "utilization")
@@ -45,6 +46,14 @@ def find_resource_for_tool(copy: WorkingCopy, name: str) -> Element:
         return find_resource(copy, name)
     except ActionError as error:
         raise ActionError(exit_codes.NO_SUCH, f"Resource '{name}' not found ({error.text})") from None
+
+
+def resources_named(copy: WorkingCopy, word: str) -> list[str]:
+    """Return the members of the tag `word`, or the word itself if it is not a tag."""
+    element = copy.find(word)
+    if element is None or element.tag != "tag":
+        return [word]
+    return [each.get("id", "") for each in element.iterchildren("obj_ref")]
 
 
 def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
@@ -103,6 +112,8 @@ def set_parameter(
     meant = _pairs_to_change(element, tag, name, set_id, pair_id)
     for _, pair in meant:
         copy.document.set_attribute(pair, "value", value)
+        if (mark := StopMark.of(pair)) is not None:  # The value is no longer a procedure's temporary stop.
+            copy.document.set_attribute(pair, "id", mark.pair_id)
     if meant:
         content, pair = meant[0]
         return Written(resource, name, value, pair.get("id", ""), content.get("id", ""), made=False)

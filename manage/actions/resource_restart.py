@@ -8,23 +8,21 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, edit, read_copy
-from manage.actions.move_constraints import ban_for_restart, lift_ban
+from manage.actions.move_constraints import ban_for_restart, lift_ban, move_constraints_of
 from manage.actions.resource_parameters import (
-    delete_parameter,
     find_resource,
-    get_parameter,
-    set_meta_of,
-    set_parameter,
 )
 from manage.actions.resource_roles import find_unmanaged
-from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, PendingActions, wait_until_idle
+from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily
+from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend
 from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.temporary_marks import procedure_of
 from manage.configuration.working_copy import WorkingCopy
+from manage.effects.goals import Goal, Wanted
+from manage.effects.watching import ChangeWatch
 from manage.status.queries import active_nodes
 from manage.status.reader import read_status
-
-_META, _ROLE = "meta_attributes", "target-role"
 
 
 class RestartStep(Struct, frozen=True):
@@ -46,7 +44,13 @@ class Adjusted(Struct, frozen=True):
     text: str
 
 
-RestartProgress = RestartStep | Adjusted | PendingActions | OperationFailed
+class Recovered(Struct, frozen=True):
+    """A progress event for a failure or fencing from which the cluster recovered during the restart."""
+
+    text: str
+
+
+RestartProgress = RestartStep | Adjusted | Recovered | PendingActions
 
 
 def restart(
@@ -56,9 +60,9 @@ def restart(
     *,
     force: bool = False,
     may_remove: Callable[[str], bool] = lambda what: True,
-    limit_ms: int = WAIT_LIMIT_MS,
+    limit_s: float | None = None,
 ) -> None:
-    """Restart resources by stopping them and then restoring their target-role, waiting up to `limit_ms` for each step.
+    """Restart resources by stopping them and then restoring their target-role, waiting up to `limit_s` for each step.
 
     A name such as `db:1` restarts only that clone instance. The target-role is restored even if the wait fails. The
     callback `may_remove` decides whether a child resource's conflicting target-role may be removed. Raises ActionError,
@@ -69,9 +73,9 @@ def restart(
     instances = [name for name in names if find_resource(copy, name).get("id") != name]
     places = {name: require_active_nodes(copy, name)[0] for name in instances}
     if whole := [name for name in names if name not in places]:
-        _restart_everywhere(backend, whole, on_progress, force, may_remove, limit_ms)
+        _restart_everywhere(backend, whole, on_progress, force, may_remove, limit_s)
     for name, node in places.items():
-        restart_on(backend, name, node, on_progress, force=force, limit_ms=limit_ms)
+        restart_on(backend, name, node, on_progress, force=force, limit_s=limit_s)
 
 
 def require_active_nodes(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
@@ -90,7 +94,7 @@ def restart_on(
     on_progress: Callable[[RestartProgress], None],
     *,
     force: bool = False,
-    limit_ms: int = WAIT_LIMIT_MS,
+    limit_s: float | None = None,
 ) -> None:
     """Restart a resource on one node, leaving the clone's other instances running.
 
@@ -108,7 +112,7 @@ def restart_on(
         )
         raise ActionError(exit_codes.UNSAFE, text)
     if active_nodes(copy.cib, name) == [node]:
-        _restart_everywhere(backend, [name], on_progress, force, lambda what: True, limit_ms)
+        _restart_everywhere(backend, [name], on_progress, force, lambda what: True, limit_s)
         return
     nesting = Nesting.of(copy.root)
     whole = nesting.outermost(name)
@@ -125,20 +129,16 @@ def restart_on(
         raise ActionError(exit_codes.UNSAFE, text)
     for found in find_unmanaged(backend, [whole], node):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
-    named = (f"{name} on {node}",)
+    named, watch = (f"{name} on {node}",), ChangeWatch(backend)
     on_progress(RestartStep("stopping", named))
     ban = edit(backend, lambda copy: ban_for_restart(copy, whole, node), force)
     try:
-        wait_until_idle(backend, on_progress, limit_ms)
-        has_stopped = node not in active_nodes(read_copy(backend).cib, name)
+        watch.wait_until_idle(on_progress, limit_s)
+        is_active = node in active_nodes(read_copy(backend).cib, name)
     finally:
         on_progress(RestartStep("starting", named))
         edit(backend, lambda copy: lift_ban(copy, ban), force)
-    wait_until_idle(backend, on_progress, limit_ms)
-    if not has_stopped:
-        raise ActionError(
-            1, f"'{name}' was not restarted because it did not stop on {node}. To see why, run 'crm explain {whole}'"
-        )
+    _await_start(watch, [name], [f"{name} still runs on {node}"] * is_active, on_progress, limit_s)
 
 
 def _instances_on(backend: Backend, name: str, node: str) -> int:
@@ -160,31 +160,47 @@ def _restart_everywhere(
     on_progress: Callable[[RestartProgress], None],
     force: bool,
     may_remove: Callable[[str], bool],
-    limit_ms: int,
+    limit_s: float | None,
 ) -> None:
     for found in find_unmanaged(backend, names):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
-    copy = read_copy(backend)
-    before = {name: get_parameter(find_resource(copy, name), _META, _ROLE) for name in names}
+    watch = ChangeWatch(backend)
 
     def stop(copy: WorkingCopy) -> list[str]:
-        return [sentence for name in names for sentence in set_meta_of(copy, name, _ROLE, "Stopped", may_remove)]
+        return [sentence for name in names for sentence in stop_temporarily(copy, name, "restart", may_remove)]
 
     on_progress(RestartStep("stopping", tuple(names)))
     for sentence in edit(backend, stop, force):
         on_progress(Adjusted(sentence))
     try:
-        wait_until_idle(backend, on_progress, limit_ms)
+        watch.wait_until_idle(on_progress, limit_s)
+        not_stopped = watch.verdict([Goal(Wanted.STOPPED, name) for name in names]).unmet
     finally:
         on_progress(RestartStep("starting", tuple(names)))
-        edit(backend, lambda copy: _restore_target_roles(copy, before), force)
-    wait_until_idle(backend, on_progress, limit_ms)
+        edit(backend, lambda copy: _resume(copy, names), force)
+    _await_start(watch, names, not_stopped, on_progress, limit_s)
 
 
-def _restore_target_roles(copy: WorkingCopy, roles: dict[str, str | None]) -> None:
-    for name, value in roles.items():
-        element = find_resource(copy, name)
-        if value is None:
-            delete_parameter(copy, element, _META, _ROLE)
-        else:
-            set_parameter(copy, element, _META, _ROLE, value, join=True)
+def _resume(copy: WorkingCopy, names: list[str]) -> None:
+    """Restore the target roles, and remove the bans of a killed restart of single instances."""
+    end_temporary_stops(copy, names)
+    for name in names:
+        for constraint in move_constraints_of(copy, name):
+            if procedure_of(constraint) == "restart":
+                copy.document.remove(constraint)
+
+
+def _await_start(
+    watch: ChangeWatch,
+    names: list[str],
+    not_stopped: list[str],
+    on_progress: Callable[[RestartProgress], None],
+    limit_s: float | None,
+) -> None:
+    """Raise ActionError unless the resources have stopped, and they and their dependents run again."""
+    verdict = watch.wait([Goal(Wanted.RESTARTED, name) for name in names], on_progress, limit_s)
+    if problems := [*(f"the stop had no effect: {each}" for each in not_stopped), *verdict.problems]:
+        text = f"the restart of {', '.join(names)} failed: {problems[0]}"
+        raise ActionError(exit_codes.ERROR, text, (*problems[1:], *verdict.mishaps))
+    for sentence in (*verdict.mishaps, *verdict.failed_monitors):
+        on_progress(Recovered(sentence))

@@ -24,7 +24,7 @@ def reject_side_effects(backend: Backend, copy: WorkingCopy, names: list[str], *
     if unmanaged := find_unmanaged(backend, names):
         text = f"nothing was stopped: the effects of stopping '{unmanaged[0].resource}' cannot be predicted"
         raise ActionError(exit_codes.UNSAFE, f"{text}, because {unmanaged[0].text}")
-    own = _parts(copy.document, names)
+    own = with_parts(copy.document, names)
     before, after = (
         [step for step in steps_of(document) if base_name(step.subject) not in own]
         for document in (Document(copy.base), copy.document)
@@ -41,7 +41,7 @@ def reject_side_effects(backend: Backend, copy: WorkingCopy, names: list[str], *
         raise ActionError(exit_codes.UNSAFE, text, tuple(f"  the cluster {each}" for each in effects))
 
 
-def _parts(document: Document, names: list[str]) -> set[str]:
+def with_parts(document: Document, names: list[str]) -> set[str]:
     """Return the resources with their members and the implicit resources of their bundles and guest nodes."""
     implicit = bundle_parts(document)
     own = {each for name in names for each in (name, *primitives_within(document, name), *implicit.get(name, ()))}

@@ -10,11 +10,36 @@ from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.validation_reports import Report
 from manage.cib_backend import Backend
-from manage.configuration.agents_check import as_warnings
+from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings
 from manage.configuration.predicted_actions import format_step, interruptions, steps_of
+from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.running_resource_removal import removed_running_primitives
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
+
+
+class CheckPolicy(Struct, frozen=True):
+    """The user's preferences for the checks of resources."""
+
+    agents: bool = True
+    """Whether to check resources against their agents."""
+    relaxed: bool = False
+    """Whether the errors of that check are only warnings."""
+    monitors: bool = False
+    """Whether to warn about new resources without a monitor."""
+
+
+def find_problems(
+    copy: WorkingCopy, backend: Backend, policy: CheckPolicy, *, since_base: bool, as_live: bool = False
+) -> list[Report]:
+    """Return the results of `check_resources` and `problems` for a working copy."""
+    whole = not since_base
+    reports = check_resources(copy, backend, whole=whole, as_live=as_live) if policy.agents else []
+    if policy.relaxed:
+        reports = as_warnings(reports)
+    if policy.agents and (whole or policy.monitors):
+        reports += missing_monitors(copy, whole=whole)
+    return problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
 
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:

@@ -12,8 +12,6 @@ from manage.simulation.placement_explanation import ExplainedPlacement, explain_
 from manage.simulation.text_output import TextWriter
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import TransitionSummary, summarize
-from pengine.explain import resource_placement as engine
-from pengine.explain.explanation_types import PartView
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
@@ -107,18 +105,6 @@ def explanation_of(data: Document | bytes, resource: str, node: str = "") -> lis
 def inactive_reasons_of(data: Document | bytes, resources: list[str]) -> dict[str, InactiveReason]:
     """Return the reason why each of the given resources is not running."""
     return explain_inactive(_outcome_of(data, complete=True).cluster, resources) if resources else {}
-
-
-def destinations_of(data: Document | bytes, resource: str) -> list[str]:
-    """Return the nodes on which the scheduler would run any part of a resource."""
-    found = engine.explain(_outcome_of(data, complete=True).cluster, resource)
-    nodes = [part.current if part.verdict == "kept" else [part.target] for part in found.parts if _runs(part)]
-    nodes += [[reason.node] for part in found.parts for reason in part.causes if reason.kind == "awaits-promotion"]
-    return list(dict.fromkeys(node for each in nodes for node in each if node is not None))
-
-
-def _runs(part: PartView) -> bool:
-    return part.verdict not in ("stops", "stopped", "waits")
 
 
 def _outcome_of(data: Document | bytes, *, complete: bool = False) -> Outcome:

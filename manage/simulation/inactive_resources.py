@@ -3,23 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 
 from msgspec import Struct
 
 from manage.common.suggested_fix import Remedy
 from manage.simulation.placement_explanation import describe_by_node, describe_causes, remedies_for
-from pengine.constants import STOPPED, UNPROMOTED
-from pengine.explain.explanation_types import FAILURE_KINDS, PartView, Reason
+from pengine.explain.explanation_types import FAILURE_KINDS, PartView
 from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.working_set.cluster_model import Cluster, Resource
 
-_DEPENDENCY_REASONS = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
+DEPENDENCY_REASONS = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
 """The reason types whose subject is a resource that the explained resource depends on."""
-_INTENDED_REASONS = frozenset(
-    {"target-role", "stop-all", "standby", "moved-away", "node-maintenance", "resource-maintenance", "maintenance-mode",
-     "is-managed", "not-managed", "ticket", "ticket-standby", "promotion-ticket"}
-)  # fmt: skip
 
 PLANNED = "planned"
 """The reason type for a resource whose start is scheduled but has not run yet."""
@@ -35,8 +29,6 @@ class InactiveReason(Struct, frozen=True):
     """The type of the root cause (see `pengine.explain.explanation_types.Reason`), or `PLANNED`."""
     behind: str = ""
     """The ID of another queried resource that blocks this one, if any."""
-    is_intended: bool = False
-    """Whether the cause is a requested stop, a ban, standby, maintenance or a ticket, here or in a dependency."""
     retry: str = ""
     """When a failed start is retried, or why it is not."""
 
@@ -52,7 +44,7 @@ def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, Inacti
         if explanation.parts:
             views[name] = explanation.decisive_part
     parts_of = {resource.id: _ids(resource) for resource in cluster.resources}
-    found, intended = {}, dict[str, bool]()
+    found = {}
     for name, part in views.items():
         if part.verdict == "starts":
             found[name] = InactiveReason(f"it is scheduled to start on {part.target}", None, PLANNED)
@@ -70,35 +62,9 @@ def explain_inactive(cluster: Cluster, names: Iterable[str]) -> dict[str, Inacti
             ways[0] if len(ways) == 1 else None,
             kind,
             behind,
-            _is_intended(cluster, part, intended),
             part.retry.text if part.retry else "",
         )
     return found
-
-
-def _is_intended(cluster: Cluster, part: PartView, known: dict[str, bool]) -> bool:
-    """Return whether a resource is inactive on purpose, for example because it or a resource that it needs is disabled.
-
-    `known` caches the results for the resources that it depends on.
-    """
-
-    def explains(reason: Reason) -> bool:
-        if reason.kind not in _DEPENDENCY_REASONS:
-            return reason.kind in _INTENDED_REASONS
-        name = reason.subject
-        if name not in known and name in cluster.by_id:
-            known[name] = cluster.by_id[name].settings.target_role in (STOPPED, UNPROMOTED)
-            with suppress(NothingToExplain):
-                if not known[name] and (dependency := explain(cluster, name)).parts:
-                    known[name] = _is_intended(cluster, dependency.decisive_part, known)
-        return known.get(name, False)
-
-    if part.failure is not None:
-        return False
-    if part.causes and part.causes[0].kind == "no-usable-node":
-        # Standby explains nothing if a constraint forbids the node anyway.
-        return any(node.obstacles and all(map(explains, node.obstacles)) for node in part.nodes)
-    return any(each is not None and explains(each) for each in (*reversed(part.causes), part.promotion))
 
 
 def _ids(resource: Resource) -> list[str]:
@@ -107,7 +73,7 @@ def _ids(resource: Resource) -> list[str]:
 
 def _blocking_resource(name: str, part: PartView, asked: Iterable[str], parts_of: dict[str, list[str]]) -> str:
     for reason in reversed(part.causes):
-        if reason.kind not in _DEPENDENCY_REASONS:
+        if reason.kind not in DEPENDENCY_REASONS:
             continue
         for other in parts_of.get(reason.subject, [reason.subject]):
             if other != name and other in asked:

@@ -191,6 +191,11 @@ def _advice_for(report: Report) -> Remedy | None:
 
 def _about_leftover(leftover: MoveConstraint) -> Finding:
     name = leftover.constraint
+    if leftover.procedure is not None:
+        code, facts = "constraints.unfinished" if name else "resources.unfinished", {"procedure": leftover.procedure}
+        return Finding.of(
+            RISK, code, leftover.text, remedy=leftover.remedy, resources=(leftover.resource,), facts=facts
+        )
     summary = f"constraint {name} is left over from a move"
     finding = Finding.of(RISK, "constraints.leftover", summary, remedy=leftover.remedy, facts={"id": name})
     return replace(finding, text=leftover.text)

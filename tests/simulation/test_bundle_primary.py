@@ -12,7 +12,8 @@ from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.scenario import primitive
 from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import inner_name
-from manage.actions.move_and_ban import check_move, move
+from manage.actions.move_and_ban import move
+from manage.actions.resource_move import check_move
 from manage.actions.resource_reload import _targets
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.working_copy import WorkingCopy
@@ -234,7 +235,7 @@ def test_a_move_to_the_spare_host_starts_a_standby_there_and_then_promotes_it(pr
     site = Site(bundle())
     site.make_primary(primary)
     spare, copy = site.hosts()[2], site.working_copy()
-    check_move(copy, move(copy, "base", spare), spare)
+    check_move(copy, move(copy, "base", spare))
 
     site.replace("constraints", location(spare, "INFINITY", "Started"))
     site.run_until(lambda: spare in site.hosts()[:2] and len(site.active()) == 6)

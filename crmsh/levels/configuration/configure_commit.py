@@ -10,14 +10,14 @@ from cib.values.validation_reports import Report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import reporting_outcome
 from crmsh.levels.framework.dry_run import run_dry
+from crmsh.levels.framework.maintenance_prompt import confirm_maintenance_end
 from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError
-from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings, check_agent
+from manage.configuration.agents_check import check_agent
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
 from manage.configuration.default_hints import default_hints
-from manage.configuration.precommit_checks import consequences, problems, stopped_by
-from manage.configuration.resources_check import check_resources, missing_monitors
+from manage.configuration.precommit_checks import CheckPolicy, consequences, find_problems, stopped_by
 from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.word_splitting import split_words
@@ -56,7 +56,8 @@ def report_problems(session: ShellSession, since_base: bool = False, copy: Worki
     and warnings are omitted.
     """
     asks_agents = not since_base or session.backend.live or session.interactive
-    found = find_problems(session, copy or session.copy, since_base=since_base, asks_agents=asks_agents)
+    policy = check_policy(session, asks_agents=asks_agents)
+    found = find_problems(copy or session.copy, session.backend, policy, since_base=since_base)
     if not since_base:
         session.report(Problems(found))
     for report in found:
@@ -67,17 +68,14 @@ def report_problems(session: ShellSession, since_base: bool = False, copy: Worki
     return any(report.severity == "error" for report in found)
 
 
-def find_problems(session: ShellSession, copy: WorkingCopy, *, since_base: bool, asks_agents: bool) -> list[Report]:
-    """Return a working copy's errors and warnings, according to the session's preferences."""
-    whole = not since_base
-    checks = asks_agents and session.preference("check-frequency") != "never"
-    reports = check_resources(copy, session.backend, whole=whole) if checks else []
-    if session.preference("check-mode") == "relaxed":
-        reports = as_warnings(reports)
-    # Scripts often add the monitor with a second command, and some treat any output as a failure.
-    if checks and (whole or session.interactive or session.err_stream.isatty()):
-        reports += missing_monitors(copy, whole=whole)
-    return problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
+def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPolicy:
+    """Return the checks that the session's preferences select."""
+    return CheckPolicy(
+        agents=asks_agents and session.preference("check-frequency") != "never",
+        relaxed=session.preference("check-mode") == "relaxed",
+        # Scripts often add the monitor with a second command, and some treat any output as a failure.
+        monitors=session.interactive or session.err_stream.isatty(),
+    )
 
 
 _PENDING = ": the changes are still pending ('refresh' discards them)"
@@ -102,7 +100,9 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
         for hint in default_hints(session.copy, verbose=session.interactive or session.err_stream.isatty()):
             session.info(hint)
     agreed = _confirm_removed_resources(session, force)
-    if session.interactive and not _accepts_plan(session, agreed):
+    if not session.interactive:
+        confirm_maintenance_end(session, session.copy)
+    elif not _accepts_plan(session, agreed):
         raise CommandError(f"not committed{'' if session.by_line else _PENDING}")
     write_copy(session, force)
 
@@ -165,7 +165,7 @@ def on_leaving(session: ShellSession) -> None:
         if session.dry_run:
             run_dry(session, lambda: commit(session, []), cumulative=True)
         else:
-            with reporting_outcome(session, acts=False):
+            with reporting_outcome(session, "configure"):
                 commit(session, [])
     finally:
         if session.by_line:

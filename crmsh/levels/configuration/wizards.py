@@ -18,8 +18,9 @@ from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
 from ipc.lazy_import import on_demand
 from manage.common.option_parser import named_values
-from manage.configuration.sections import kind_of, object_id
+from manage.configuration.sections import RESOURCES, kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
+from manage.effects.goals import Goal, Wanted
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
@@ -142,6 +143,8 @@ def run(session: ShellSession, arguments: list[str]) -> None:
                 session.info("nothing was configured")
                 return
         made = _made(session)
+        resources = (each for each in changed_objects(session.copy) if each.tag in RESOURCES)
+        session.goals = [Goal(Wanted.AVAILABLE, object_id(each)) for each in resources]
         write_copy(session, force)
         if not session.dry_run:
             session.info(f"configured: {made}")

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
     from manage.configuration.working_copy import WorkingCopy
+    from manage.effects.goals import Goal
     from manage.history.history_session import HistoryBrowser
     from manage.language import quoting_and_highlighting
     from manage.simulation.editable_status import StatusCopy
@@ -185,6 +186,8 @@ class ShellSession(Struct, eq=False):
     """Temporary shadow CIBs, deleted at exit. Maps the names used in the session to the names on disk."""
     dry_runs: dict[str, DryRunBackend] = field(default_factory=dict)
     """With `crm --dry-run`: the changes that earlier commands would have made, by the name of the backend."""
+    goals: list[Goal] = field(default_factory=list)
+    """The states that the current command requests. With -w, the command fails unless they are reached."""
     _copy: WorkingCopy | None = None
     _read_at: float = 0.0
 

@@ -10,41 +10,55 @@ from cib.errors import CibError
 from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from manage.actions import wait_idle
-from manage.actions.change_result_summary import StateBeforeChange, outcome
-from manage.actions.resource_restart import RestartProgress
+from manage.actions.resource_restart import Recovered, RestartProgress
 from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, plans_of
 from manage.common.tool_error import Failure
+from manage.effects.verdict import Verdict
+from manage.effects.watching import ChangeWatch
 
 REPORTED_BYTES_MAX = 500_000
 """The largest CIB for which the outcome is reported without -w. The scheduler run would take too long above it."""
 BRIEF_WAIT_MS = 2000
 """How long a command on a terminal waits for the outcome without -w."""
+_ACTING = ("resource", "node", "maintenance")
+"""The levels whose commands request an action. They report on a terminal, and with -w any failure counts."""
+_EDITING = ("configure", "script", "template", "assist")
+"""The levels whose commands edit the configuration. With -w, a failure counts if the cluster does not recover."""
 
 
 @contextmanager
-def reporting_outcome(session: ShellSession, *, acts: bool) -> Iterator[None]:
-    """Print how the cluster reacts to the command that runs in the `with` block.
+def reporting_outcome(session: ShellSession, level: str) -> Iterator[None]:
+    """Print how the cluster reacts to the command of a shell level that runs in the `with` block.
 
-    With -w, wait until the cluster is idle and print the full outcome. Set `acts` if the command requests an action
-    rather than just editing the configuration. A failed operation during the wait then raises CommandError, and a
-    terminal user gets a brief report even without -w.
+    With -w, wait for the verdict on `session.goals`, and raise CommandError if it is negative. Without -w, the exit
+    code must not depend on timing or on a terminal, so problems are only warnings.
     """
-    is_seen = acts and (session.interactive or session.err_stream.isatty())
-    before = None
+    is_seen = level in _ACTING and (session.interactive or session.err_stream.isatty())
+    session.goals, watch = [], None
     if session.backend.live and (session.wait or is_seen):
         with suppress(Failure):  # the command itself will report the error
-            before = StateBeforeChange.now(session.backend)
+            watch = ChangeWatch(session.backend)
     yield
     if session.wait and session.backend.live:
-        wait_idle.wait_until_idle(session.backend, partial(print_unless_failure, session))
-        if before is not None and report_outcome(session, before) and acts:
-            raise CommandError("the change was applied, but failures occurred: run 'crm status' for details")
-    elif before is not None and len(before.data) <= REPORTED_BYTES_MAX:
+        _await_outcome(session, watch, level)
+    elif watch is not None and len(watch.data) <= REPORTED_BYTES_MAX:
         with suppress(Failure, CibError):  # the command has succeeded, and this report is optional
-            _report_briefly(session, before)
+            _report_briefly(session, watch)
 
 
-def _report_briefly(session: ShellSession, before: StateBeforeChange) -> None:
+def _await_outcome(session: ShellSession, watch: ChangeWatch | None, level: str) -> None:
+    if watch is None:
+        wait_until_idle(session)
+        return
+    verdict = watch.wait(session.goals, partial(print_progress, session))
+    _print_outcome(session, verdict)
+    if not verdict.is_reached and level in (*_ACTING, *_EDITING):
+        raise CommandError(f"the change was applied, but {verdict.problems[0]}", verdict.problems[1:])
+    if verdict.mishaps and level in _ACTING:
+        raise CommandError("the change was applied, but failures occurred: run 'crm status' for details")
+
+
+def _report_briefly(session: ShellSession, watch: ChangeWatch) -> None:
     plans = plans_of(session.backend.parsed())
     for sentence in plans:
         session.info(f"the cluster will {sentence}")
@@ -54,26 +68,17 @@ def _report_briefly(session: ShellSession, before: StateBeforeChange) -> None:
         if plans:
             session.info("the cluster is still working: run 'crm status' to see the progress, or use -w to wait for it")
         return
-    report_outcome(session, before)
-
-
-def report_outcome(session: ShellSession, before: StateBeforeChange) -> bool:
-    """Print what the cluster has done since the state `before` was captured, and return whether anything failed."""
-    came = outcome(session.backend, before)
-    for sentence in (*came.mishaps, *came.unserved):
+    verdict = watch.verdict(session.goals)
+    _print_outcome(session, verdict)
+    for sentence in verdict.problems:
         session.warning(sentence)
-    for sentence in came.others:
+
+
+def _print_outcome(session: ShellSession, verdict: Verdict) -> None:
+    for sentence in (*verdict.mishaps, *verdict.failed_monitors, *verdict.unserved):
+        session.warning(sentence)
+    for sentence in verdict.others:
         session.info(sentence)
-    return bool(came.mishaps)
-
-
-def print_unless_failure(session: ShellSession, told: RestartProgress) -> None:
-    """Print a progress message about the cluster's actions, unless it reports a failure.
-
-    Failures are printed in the final summary instead.
-    """
-    if not isinstance(told, OperationFailed):
-        session.info(told.text)
 
 
 def wait_until_idle(session: ShellSession, limit_ms: int = WAIT_LIMIT_MS) -> None:
@@ -81,6 +86,6 @@ def wait_until_idle(session: ShellSession, limit_ms: int = WAIT_LIMIT_MS) -> Non
     wait_idle.wait_until_idle(session.backend, partial(print_progress, session), limit_ms)
 
 
-def print_progress(session: ShellSession, told: RestartProgress) -> None:
+def print_progress(session: ShellSession, told: RestartProgress | OperationFailed) -> None:
     """Print a progress message about the cluster's actions, as a warning if an operation failed."""
-    (session.warning if isinstance(told, OperationFailed) else session.info)(told.text)
+    (session.warning if isinstance(told, OperationFailed | Recovered) else session.info)(told.text)

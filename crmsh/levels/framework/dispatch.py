@@ -36,9 +36,6 @@ else:
     command_progress = on_demand("crmsh.levels.framework.command_progress")
     internal_errors = on_demand("crmsh.levels.framework.internal_errors")
 
-_ACTING = ("resource", "node", "maintenance")
-"""Levels whose commands report their effect on resources afterwards. `configure` reports it before a commit."""
-
 
 def run_line(session: ShellSession, line: str) -> bool:
     """Run one line at the current level, report any error, and return whether the line succeeded."""
@@ -53,7 +50,7 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     except (Quit, BrokenPipeError):
         raise
     except UnbalancedQuote as error:
-        session.error(str(error), [f"  {line}", "  " + " " * error.column + "^"])
+        session.error(str(error), LanguageError("", "", line, error.column, error.column + 1).pointer())
     except LanguageError as error:
         session.error(str(error), error.pointer())
     except (Failure, CibError) as error:
@@ -180,11 +177,7 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
             reports = (level.name, command.name) != ("configure", "import")  # which prints its own preview
             run_dry(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
             return
-        with (
-            command_progress.reporting_outcome(session, acts=level.name in _ACTING)
-            if command.changes
-            else nullcontext()
-        ):
+        with command_progress.reporting_outcome(session, level.name) if command.changes else nullcontext():
             command.run(session, arguments)
     finally:
         if answers:
@@ -194,7 +187,7 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
 def _full_name(session: ShellSession, level: Level, name: str) -> str:
     """Expand a possibly abbreviated command or level name, and tell the user how it was expanded.
 
-    Raise CommandError if the name is unknown, or is abbreviated in a script.
+    Raise LanguageError if the name is unknown, and CommandError if it is abbreviated in a script.
     """
     aliases = [alias for command in level.commands.values() for alias in command.aliases]
     names = [*level.below, *level.commands]
@@ -213,7 +206,8 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
     if level.is_object is not None:
         known += OBJECT_WORDS
     why = line_start_hint(name) or _location_hint(level, name) or did_you_mean(name, known)
-    raise CommandError(f"{prefix}{name}: No such command{why}")
+    # The word may be a parameter on a line that was meant to continue the previous line.
+    raise LanguageError("", f"{prefix}{name}: No such command{why}", name, end=len(name))
 
 
 def _location_hint(level: Level, name: str) -> str:

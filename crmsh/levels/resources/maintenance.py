@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from crmsh.levels.configuration.agent_commands import run_agent_action
 from crmsh.levels.framework.command_framework import Command, Level, ShellSession, commands
+from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from crmsh.levels.resources import resource_roles
-from manage.actions.edit_configuration import set_property
+from manage.actions.edit_configuration import put_property, set_property
 
 
 def _set(session: ShellSession, arguments: list[str], value: str) -> None:
     if arguments:
         resource_roles.maintenance(session, [arguments[0], value])
         return
+    confirm_resuming(session, lambda copy: put_property(copy, "maintenance-mode", value))
     set_property(session.backend, "maintenance-mode", value, session.force)
 
 

@@ -9,18 +9,17 @@ from typing import TYPE_CHECKING
 from crmsh.levels.framework.autocommit import edit_and_report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import print_progress
+from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from ipc.lazy_import import on_demand
-from manage.actions.resource_parameters import set_meta_of
+from manage.actions.resource_parameters import resources_named, set_meta_of
 from manage.actions.resource_roles import find_unmanaged, set_promotion
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes
+from manage.effects.goals import Goal, Wanted
 
 if TYPE_CHECKING:
     from crmsh.levels.resources import resource_status
     from manage.actions import resource_restart, safe_stop
-    from manage.configuration import predicted_actions
 else:
-    predicted_actions = on_demand("manage.configuration.predicted_actions")
     resource_restart = on_demand("manage.actions.resource_restart")
     resource_status = on_demand("crmsh.levels.resources.resource_status")
     safe_stop = on_demand("manage.actions.safe_stop")
@@ -48,7 +47,7 @@ def _set_meta(
     names: list[str] = []
 
     def change(copy: WorkingCopy) -> list[str]:
-        names[:] = [name for word in words for name in _resources_named(copy, word)]
+        names[:] = [name for word in words for name in resources_named(copy, word)]
         may_remove = partial(_may_remove, session)
         notices = [sentence for name in names for sentence in set_meta_of(copy, name, attribute, value, may_remove)]
         if check is not None:
@@ -59,16 +58,19 @@ def _set_meta(
     return names
 
 
-def _resources_named(copy: WorkingCopy, word: str) -> list[str]:
-    element = copy.find(word)
-    if element is None or element.tag != "tag":
-        return [word]
-    return [each.get("id", "") for each in element.iterchildren("obj_ref")]
+def _confirm_resuming(session: ShellSession, words: list[str], attribute: str, value: str) -> None:
+    def change(copy: WorkingCopy) -> None:
+        for name in [name for word in words for name in resources_named(copy, word)]:
+            set_meta_of(copy, name, attribute, value, lambda _what: session.preference("manage-children") != "never")
+
+    confirm_resuming(session, change)
 
 
 def start(session: ShellSession, arguments: list[str]) -> None:
     """Set the target role of resources to Started."""
-    _warn_if_unmanaged(session, _set_meta(session, arguments, "target-role", "Started"), "start")
+    names = _set_meta(session, arguments, "target-role", "Started")
+    session.goals = [Goal(Wanted.STARTED, name) for name in names]
+    _warn_if_unmanaged(session, names, "start")
 
 
 def _warn_if_unmanaged(session: ShellSession, names: list[str], verb: str) -> None:
@@ -83,7 +85,9 @@ def stop(session: ShellSession, arguments: list[str]) -> None:
     if not words or (allow_moves and not is_safe):
         raise CommandError("usage: stop [--safe [--allow-moves]] RSC…")
     check = partial(safe_stop.reject_side_effects, session.backend, allow_moves=allow_moves) if is_safe else None
-    _warn_if_unmanaged(session, _set_meta(session, words, "target-role", "Stopped", check), "stop")
+    names = _set_meta(session, words, "target-role", "Stopped", check)
+    session.goals = [Goal(Wanted.STOPPED, name) for name in names]
+    _warn_if_unmanaged(session, names, "stop")
 
 
 def restart(session: ShellSession, arguments: list[str]) -> None:
@@ -96,13 +100,6 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
         may_remove=partial(_may_remove, session),
     )
     resource_status.locate(session, arguments)
-    data = session.backend.parsed()
-    cib = data.root
-    for name in arguments:
-        # the status does not record clone instance numbers
-        if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):
-            reason, *_ = predicted_actions.explanation_of(data, name)
-            raise CommandError(f"'{name}' does not run after its restart: {reason}")
 
 
 def _promotion(session: ShellSession, name: str, *, promoted: bool) -> None:
@@ -110,6 +107,7 @@ def _promotion(session: ShellSession, name: str, *, promoted: bool) -> None:
         return set_promotion(copy, name, promoted=promoted, may_remove=partial(_may_remove, session))
 
     edit_and_report(session, change)
+    session.goals = [Goal(Wanted.PROMOTED if promoted else Wanted.DEMOTED, name)]
     session.out(
         f"Set '{name}' option: id={name}-meta_attributes-target-role set={name}-meta_attributes"
         f" name=target-role value={'Promoted' if promoted else 'Unpromoted'}"
@@ -128,6 +126,7 @@ def demote(session: ShellSession, arguments: list[str]) -> None:
 
 def manage(session: ShellSession, arguments: list[str]) -> None:
     """Set is-managed=true on resources."""
+    _confirm_resuming(session, arguments, "is-managed", "true")
     names = _set_meta(session, arguments, "is-managed", "true")
     for found in find_unmanaged(session.backend, names):
         session.warning(f"is-managed was set, but the cluster still does not manage '{found.resource}': {found.text}")
@@ -144,6 +143,8 @@ def maintenance(session: ShellSession, arguments: list[str]) -> None:
     if word not in ("on", "off", "true", "false"):
         raise CommandError(f"maintenance: expected on or off, found '{word}'")
     is_on = word in ("on", "true")
+    if not is_on:
+        _confirm_resuming(session, arguments[:1], "maintenance", "false")
     _set_meta(session, arguments[:1], "maintenance", "true" if is_on else "false")
     for found in find_unmanaged(session.backend, arguments[:1]) if not is_on else ():
         session.warning(f"the cluster still does not manage '{found.resource}': {found.text}")

@@ -15,7 +15,8 @@ from tests.manual import Block, block
 
 WATCHES = (
     "crmsh/levels/configuration/configure_apply.py",
-    "manage/actions/await_services.py",
+    "manage/apply/",
+    "manage/effects/",
     "manage/actions/configuration_switch.py",
     "manage/configuration/apply_plan.py",
     "docs/user/apply.md",

@@ -12,12 +12,13 @@ import pytest
 
 from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
-from manage.configuration.predicted_actions import destinations_of, steps_of
+from manage.configuration.predicted_actions import steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.apply import apply_proposal
 from manage.importers.format_detection import propose
 from manage.importers.proposal import NotImported, Source, format_preview_notes
 from tests.manual import block
+from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run
 from tests.unit.crmsh.simulated import new_lab
 

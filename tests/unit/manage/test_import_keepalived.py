@@ -11,12 +11,12 @@ import pytest
 from cib.configuration import resources
 from cib.document import Document
 from manage.cib_backend import FileBackend
-from manage.configuration.predicted_actions import destinations_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers import active_nodes, apply
 from manage.importers.format_detection import propose
 from manage.importers.keepalived.preprocessor import Reader
 from manage.importers.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
+from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run
 
 

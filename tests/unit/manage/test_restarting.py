@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -30,6 +31,12 @@ class Cluster(FileBackend):
     def client(self):
         return self
 
+    def state(self):
+        return SimpleNamespace(node_ids=(), advice=(), topics=())
+
+    def fence_history(self):
+        return ()
+
     def wait_idle(self, limit_ms: int) -> None:
         self.waits.append(b'value="Stopped"' in self.read())
         if self._refused:
@@ -46,8 +53,9 @@ def file(tmp_path: Path) -> Path:
 def test_restart_stops_waits_and_restores_the_resource(file: Path) -> None:
     told: list[RestartProgress] = []
     cluster = Cluster(file)
-    restart(cluster, ["db"], told.append)
-    assert told == [RestartStep("stopping", ("db",)), RestartStep("starting", ("db",))]
+    with pytest.raises(ActionError, match="the stop had no effect: web still runs on alpha"):
+        restart(cluster, ["web"], told.append)
+    assert told == [RestartStep("stopping", ("web",)), RestartStep("starting", ("web",))]
     assert cluster.waits == [True, False]
     assert "target-role" not in file.read_text()
 

@@ -10,8 +10,8 @@ import pytest
 
 from host.health.runner import examine
 from manage.cib_backend import FileBackend
-from manage.configuration.predicted_actions import destinations_of
 from manage.status.health_finding import Finding
+from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

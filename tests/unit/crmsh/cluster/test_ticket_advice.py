@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from manage.configuration.predicted_actions import destinations_of
+from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -8,11 +8,11 @@ from cib.catalogue.supported_resource_classes import NAME
 from cib.document import Document
 from crmsh.tools import crm_simulate, crm_ticket
 from manage.actions import booth_files, booth_leases
-from manage.configuration.predicted_actions import destinations_of
 from manage.status.reader import read_status
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from tests.unit.crmsh.configuration.test_constraint_retargeting import CLUSTER
+from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run
 
 NOW = 1_800_000_000

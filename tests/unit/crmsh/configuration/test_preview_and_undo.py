@@ -125,7 +125,7 @@ def test_wait_option_can_follow_a_single_command(cib: Path, monkeypatch: pytest.
     waited: list[bool] = []
     monkeypatch.setattr(
         "crmsh.levels.framework.command_progress.reporting_outcome",
-        lambda session, acts: nullcontext(waited.append(session.wait)),
+        lambda session, level: nullcontext(waited.append(session.wait)),
     )
     assert not run(cib, "resource stop db -w", "resource start db --wait -y", "resource stop db").failed
     assert waited == [True, True, False]

@@ -21,24 +21,19 @@ from crmsh.shell import crm
 from crmsh.tools import crm_attribute, crm_mon, crm_resource, crm_simulate
 from manage.actions.edit_configuration import ActionError
 from manage.actions.resource_restart import restart, restart_on
-from manage.cib_backend import FileBackend
 from tests.unit.crmsh.configuration.test_constraint_retargeting import CLUSTER
 from tests.unit.crmsh.shell import run
+from tests.unit.manage.test_restarting import Cluster
 
 Captured = pytest.CaptureFixture[str]
 
 
-class Simulated(FileBackend):
+class Simulated(Cluster):
     """A file in which all is done that the cluster would do, when it is waited for."""
 
-    live = True
-
     def __init__(self, path: Path, capsys: Captured) -> None:
-        super().__init__(str(path))
+        super().__init__(path)
         self.path, self._capsys, self.stopped = path, capsys, []
-
-    def client(self):
-        return self
 
     def wait_idle(self, limit_ms: int) -> None:
         self._capsys.readouterr()

@@ -16,8 +16,9 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.tools import crm_resource
 from manage.actions.edit_configuration import ActionError, edit
-from manage.actions.move_and_ban import Constrained, ban_from_node, check_move, finish_move, move
-from manage.actions.move_constraints import ban, lifetime_end
+from manage.actions.move_and_ban import ban_from_node, move
+from manage.actions.move_constraints import lifetime_end
+from manage.actions.resource_move import check_move
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.resources.test_pending_operations import under_way
 from tests.unit.crmsh.samples import TWO_NODES
@@ -33,10 +34,10 @@ def cluster(tmp_path: Path) -> Cluster:
 
 def test_move_reports_its_constraint_and_the_command_to_remove_it(cluster: Cluster) -> None:
     moved = edit(cluster, lambda copy: move(copy, "db", "beta"))
-    assert moved == Constrained("db", "cli-prefer-db")
+    assert (moved.constraint, moved.node) == ("cli-prefer-db", "beta")
     assert (moved.remedy.action, moved.remedy.arguments) == ("crm resource clear", ("db",))
     away = edit(cluster, lambda copy: move(copy, "vip"))
-    assert away == Constrained("vip", "cli-ban-vip-on-alpha", left="alpha")
+    assert (away.constraint, away.left) == ("cli-ban-vip-on-alpha", "alpha")
 
 
 @pytest.mark.parametrize(
@@ -57,16 +58,9 @@ def test_stopped_resource_cannot_be_moved_without_a_target(cluster: Cluster) -> 
         edit(cluster, lambda copy: ban_from_node(copy, "db"))
 
 
-def test_redundant_move_constraint_is_removed(cluster: Cluster) -> None:
-    edit(cluster, lambda copy: move(copy, "db", "beta"))
-    settled = finish_move(cluster, "db", lambda told: None)
-    assert not settled.is_held
-    assert b"cli-prefer-db" not in cluster.read()
-
-
 def test_move_to_an_ineligible_node_is_rejected_with_a_reason(cluster: Cluster) -> None:
     def change(copy: WorkingCopy, node: str) -> None:
-        check_move(copy, move(copy, "vip", node), node)
+        check_move(copy, move(copy, "vip", node))
 
     before = cluster.read()
     with pytest.raises(ActionError, match="'vip' was not moved: it would not run on beta: vip is not on beta because"):
@@ -85,30 +79,10 @@ def test_command_fails_if_it_does_not_take_effect(tmp_path: Path) -> None:
     session = ShellSession(Cluster(path), display="plain", out_stream=io.StringIO(), err_stream=told)
     session.path = [LEVEL]
     assert not run_line(session, "resource move site beta")
-    assert "ERROR: 'site' was not moved to beta: 'site' runs on alpha; the constraint was removed" in told.getvalue()
+    assert "ERROR: 'site' was not moved to beta: 'site' runs only partly on alpha;" in told.getvalue()
     assert b"cli-prefer" not in path.read_bytes()
     assert not run_line(session, "resource restart db")
-    assert "ERROR: 'db' does not run after its restart: db will start on beta because" in told.getvalue()
-
-
-def test_required_ban_becomes_a_preference_that_allows_failover(
-    tmp_path: Path,
-) -> None:
-    """db would rather run on beta, which is up."""
-    runs = (
-        '<lrm_resource id="db" class="ocf" provider="heartbeat" type="Dummy"><lrm_rsc_op id="db_last_0" '
-        'operation_key="db_start_0" operation="start" call-id="9" rc-code="0" op-status="0" interval="0" '
-        'transition-key="4:1:0:x" transition-magic="0:0;4:1:0:x"/></lrm_resource></lrm_resources>'
-    )
-    off, on = 'in_ccm="false" crmd="offline" join="down" expected="down"', 'in_ccm="true" crmd="online" join="member"'
-    path = tmp_path / "cib.xml"
-    path.write_text(TWO_NODES.replace("</lrm_resources>", runs).replace(off, f'{on} expected="member"'))
-    cluster = Cluster(path)
-    edit(cluster, lambda copy: ban(copy, "db", "beta"))
-    settled = finish_move(cluster, "db", lambda told: None)
-    assert (settled.nodes, settled.is_preferred) == (("alpha",), True)
-    assert b"cli-ban-db" not in cluster.read()
-    assert b'id="cli-prefer-db" rsc="db" role="Started" node="alpha"' in cluster.read()
+    assert "ERROR: the restart of db failed: db is down: it is scheduled to start on beta" in told.getvalue()
 
 
 def test_cleanup_of_a_member_covers_its_group_unless_forced(

@@ -1,0 +1,27 @@
+"""Lists the stops and fencing that follow the end of maintenance, and asks for confirmation on a terminal."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.confirmations import can_prompt
+from manage.actions.edit_configuration import read_copy
+from manage.actions.maintenance_end import interruptions_after_maintenance
+from manage.configuration.working_copy import WorkingCopy
+
+
+def confirm_resuming(session: ShellSession, change: Callable[[WorkingCopy], object]) -> None:
+    """Try `change` on a copy of the live CIB, and pass the copy to `confirm_maintenance_end`."""
+    if session.backend.live:
+        change(copy := read_copy(session.backend))
+        confirm_maintenance_end(session, copy)
+
+
+def confirm_maintenance_end(session: ShellSession, change: WorkingCopy) -> None:
+    """Raise CommandError if a change ends maintenance, and the user declines its interruptions. Scripts continue."""
+    steps = interruptions_after_maintenance(change) if session.backend.live else []
+    for step in steps:
+        session.warning(f"when maintenance ends, the cluster will {step.text}")
+    if steps and not session.dry_run and can_prompt(session) and not session.confirm("End maintenance?", default=True):
+        raise CommandError("maintenance was not ended")

@@ -1,0 +1,174 @@
+"""Moves a resource on a live cluster: checks the move, waits for it, and then removes or keeps its constraint."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from cib.tree.xml import Element, clone
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.move_and_ban import CLEAR_COMMAND, Constrained, move
+from manage.actions.move_constraints import clear_preferences, lift_ban, move_constraints_of, prefer
+from manage.cib_backend import Backend
+from manage.configuration.comments import set_comments
+from manage.configuration.predicted_actions import interruptions, steps_of
+from manage.configuration.sections import section_for
+from manage.configuration.temporary_marks import MOVE_COMMENT, procedure_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.effects.prediction import PredictedEffects
+from manage.effects.service_states import ServiceStates
+from manage.effects.verdict import Verdict, awaits_score
+from manage.effects.watching import ChangeWatch, OnProgress
+from manage.simulation.placement_explanation import remedies_for, text_lines
+from pengine.explain.resource_placement import explain
+
+Remainder = Literal["removed", "needed", "preference", "requested"]
+_REMAINDERS: dict[Remainder, str] = {
+    "removed": " and stays there: the constraint was removed",
+    "needed": "; the constraint was kept, because the resource would move again without it",
+    "preference": "; the ban was replaced with a preference for that node, so that the resource stays there",
+    "requested": "; the constraint was kept",
+}
+
+
+class CompletedMove(Struct, frozen=True):
+    """The result of a successful move."""
+
+    moved: Constrained
+    verdict: Verdict
+    constraint: Remainder
+    """What became of the move's constraint."""
+
+    @property
+    def text(self) -> str:
+        text = _location(self.verdict.after, self.moved.resource) + _REMAINDERS[self.constraint]
+        return text if self.constraint == "removed" else f"{text}. {self.moved.remedy}"
+
+
+class MoveUndone(ActionError):
+    """A move failed, and its constraint was removed."""
+
+
+def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = False) -> None:
+    """Raise ActionError if a move would fail or take a service down. `copy` already contains the constraint.
+
+    With `allow_later`, accept a constraint that cannot take effect yet, provided that it interrupts nothing.
+    """
+    effects = PredictedEffects(copy.base, copy.cib)
+    verdict = effects.verdict([moved.goal])
+    if verdict.is_reached or (allow_later and not effects.interruptions):
+        return
+    after, name, node = verdict.after, moved.resource, moved.node
+    if awaits_score(effects.states_before, after, moved.goal):
+        return
+    if not verdict.unmet:
+        text = f"'{name}' was not moved, because other resources would stop. To move it anyway, add 'force'"
+        raise ActionError(exit_codes.ERROR, text, tuple(f"{each.resource}: {each.reason}" for each in verdict.down))
+    parts = after.parts_of(name)
+    part = next((each for each in parts if not after.serving[each] or node not in ("", *after.serving[each])), name)
+    if after.needs_promotion(part) and node in after.running_on(part):
+        text = f"'{name}' was not moved: it would not be promoted on {node}. To see why, run 'crm explain {name}'"
+        raise ActionError(exit_codes.ERROR, text)
+    explanation = explain(ServiceStates(copy.document, effects.at).scheduled, part, node or None)
+    ways = (way for each in explanation.parts for way in remedies_for(each, on_one_node=bool(node)))
+    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEAR_COMMAND))
+    where = f"on {node}" if node else "anywhere else"
+    text = f"'{name}' was not moved: it would not run {where}: {text_lines(explanation)[0]}"
+    raise ActionError(exit_codes.ERROR, text, details)
+
+
+def can_move(cib: Element, resource: str, node: str) -> bool:
+    """Return whether `check_move` accepts a destination."""
+    copy = WorkingCopy(cib)
+    try:
+        check_move(copy, move(copy, resource, node))
+    except ActionError:
+        return False
+    return True
+
+
+def move_and_wait(
+    backend: Backend,
+    resource: str,
+    node: str,
+    on_progress: OnProgress,
+    *,
+    end: str = "",
+    keep: bool = False,
+    unchecked: bool = False,
+    force: bool = False,
+) -> CompletedMove:
+    """Move a resource to `node`, or away from its node. Raises Failure or LanguageError.
+
+    If the move fails, the resource's earlier constraints are restored. If the wait is interrupted, the marked
+    constraint remains, because removing it could interrupt the service a second time.
+    """
+    watch = ChangeWatch(backend)
+
+    def begin(copy: WorkingCopy) -> tuple[Constrained, list[Element]]:
+        earlier = move_constraints_of(copy, resource)
+        moved = move(copy, resource, node, end, force=unchecked)
+        if not unchecked:
+            check_move(copy, moved)
+        _set_mark(copy, moved, is_temporary=not keep)
+        return moved, [clone(each) for each in earlier if each.getparent() is None and not procedure_of(each)]
+
+    moved, replaced = edit(backend, begin, force)
+    verdict = watch.wait([moved.goal], on_progress)
+    if verdict.is_reached or (unchecked and not verdict.unmet):
+        remainder = "requested" if keep else edit(backend, lambda copy: _release(copy, moved, verdict.after), force)
+        return CompletedMove(moved, verdict, remainder)
+    edit(backend, lambda copy: _undo(copy, moved, replaced), force)
+    final = watch.wait([], on_progress)
+    where, target = _location(final.after, moved.resource), f" to {moved.node}" if moved.node else ""
+    text = f"'{moved.resource}' was not moved{target}: {where}; the constraint was removed"
+    raise MoveUndone(
+        exit_codes.ERROR, text, tuple(dict.fromkeys((*(final.mishaps or verdict.problems), *final.problems)))
+    )
+
+
+def _release(copy: WorkingCopy, moved: Constrained, after: ServiceStates) -> Remainder:
+    """Remove a finished move's constraint, unless a resource would then move again.
+
+    A ban that is still needed becomes a preference for the new node, so that a two-node cluster can fail over.
+    """
+    trial = WorkingCopy(copy.base)
+    _remove(trial, moved)
+    if not interruptions(steps_of(trial.document), steps_of(copy.document)):
+        _remove(copy, moved)
+        return "removed"
+    if moved.left and len(nodes := after.running_on(moved.resource)) == 1:
+        _remove(copy, moved)
+        prefer(copy, moved.resource, nodes[0])
+        return "preference"
+    _set_mark(copy, moved, is_temporary=False)
+    return "needed"
+
+
+def _remove(copy: WorkingCopy, moved: Constrained) -> None:
+    lift_ban(copy, moved.constraint)
+    clear_preferences(copy, moved.resource)
+
+
+def _undo(copy: WorkingCopy, moved: Constrained, replaced: list[Element]) -> None:
+    lift_ban(copy, moved.constraint)
+    for each in replaced:
+        if copy.find(each.get("id", "")) is None:
+            copy.document.insert(section_for(copy.document, "rsc_location"), clone(each))
+
+
+def _set_mark(copy: WorkingCopy, moved: Constrained, *, is_temporary: bool) -> None:
+    if (constraint := copy.find(moved.constraint)) is not None:
+        set_comments(copy.document, constraint, [MOVE_COMMENT] if is_temporary else [])
+
+
+def _location(states: ServiceStates, name: str) -> str:
+    """Describe where a resource provides its service."""
+    parts, nodes = states.parts_of(name), ", ".join(states.running_on(name))
+    if not nodes:
+        return f"'{name}' runs nowhere"
+    if any(map(states.needs_promotion, parts)):
+        return f"'{name}' is promoted on {', '.join(states.promoted_on(name)) or 'no node'}"
+    return f"'{name}' runs {'' if all(states.serving[each] for each in parts) else 'only partly '}on {nodes}"

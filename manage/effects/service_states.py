@@ -1,0 +1,172 @@
+"""Where each resource runs in one version of the CIB, and which resources are down."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from functools import cached_property
+
+from msgspec import Struct
+
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.document import Document
+from cib.values.attribute_names import base_name
+from manage.effects.outage_causes import OutageCauses
+from manage.simulation.inactive_resources import explain_inactive
+from manage.status.model import ClusterStatus, ResourceView
+from manage.status.service_status import read_status_with_services
+from pengine.explain.explanation_types import FAILURE_KINDS
+from pengine.local_timezone import process_zone
+from pengine.scheduler import schedule
+from pengine.unpack import unpack
+from pengine.working_set.cluster_model import Cluster
+
+
+class DownResource(Struct, frozen=True):
+    """A resource that should be running or promoted but is not, or a clone that lacks an instance."""
+
+    resource: str
+    reason: str
+    pending: bool
+    """Whether the resource may still come up without an administrator."""
+    failed: bool = False
+    """Whether a failed operation keeps the resource down."""
+    nodes: list[str] = []
+    """The nodes that lack their instance, if the resource still runs on others."""
+
+    @property
+    def text(self) -> str:
+        return f"{self.resource} is down{' on ' * bool(self.nodes)}{', '.join(self.nodes)}: {self.reason}"
+
+
+class ServiceStates:
+    """The state of all resources at the time `at`. The CIB is parsed on first use, which may raise CibError.
+
+    A resource in a bundle is located on its container's host. If ACLs hide part of the CIB, set `is_partial`: the
+    scheduler's reasons would then be wrong, so none are given.
+    """
+
+    def __init__(self, data: Document | bytes, at: int, *, is_partial: bool = False) -> None:
+        self._data, self.at, self.is_partial = data, at, is_partial
+
+    @cached_property
+    def _document(self) -> Document:
+        return Document.of(self._data, "the CIB")
+
+    @cached_property
+    def status(self) -> ClusterStatus:
+        return read_status_with_services(self._document, self.at)
+
+    @cached_property
+    def scheduled(self) -> Cluster:
+        """The cluster after a scheduler run."""
+        state = unpack(self._document, process_zone(), as_run=is_of_pacekeeper(self._document.root))
+        return schedule(state, self.at, complete=True).cluster
+
+    @cached_property
+    def serving(self) -> dict[str, list[str]]:
+        """Each primitive that is configured to run, with the nodes on which it is healthy in the required role."""
+        status = self.status
+        found = {part.name: self._hosts(part.nodes) for service in status.services for part in service.parts}
+        # Fence devices and remote connections belong to no service.
+        in_services = {name for service in status.services for name in service.resources}
+        for top in status.resources:
+            if top.id not in in_services and not (top.orphaned or top.internal or top.not_run):
+                names = (base_name(each.id) for each in top.primitives() if not each.disabled)
+                found |= {name: self.running_on(name) for name in names}
+        return found
+
+    def is_visible(self, name: str) -> bool:
+        """Return whether the CIB shows a resource and its state."""
+        return name in self._primitives and not (self.is_partial and not any(n.online for n in self.status.nodes))
+
+    def names_in(self, name: str) -> list[str]:
+        """Return the IDs of a resource and its primitives."""
+        return list(dict.fromkeys((name, *(base_name(each.id) for each in self._primitives.get(name, ())))))
+
+    def parts_of(self, name: str) -> list[str]:
+        """Return the keys of `serving` that belong to a resource."""
+        return [each for each in self.names_in(name) if each in self.serving]
+
+    def active_on(self, name: str) -> list[str]:
+        """Return the nodes on which any part of a resource is active, even if it has failed."""
+        return self._hosts(node.name for each in self._primitives.get(name, ()) for node in each.nodes)
+
+    def running_on(self, name: str) -> list[str]:
+        """Return the nodes on which any part of a resource is healthy, in any role."""
+        return self._hosts(node.name for each in self._healthy(name) for node in each.nodes)
+
+    def promoted_on(self, name: str) -> list[str]:
+        promoted = (each for each in self._primitives.get(name, ()) if each.role == "Promoted")
+        return self._hosts(node.name for each in promoted for node in each.nodes)
+
+    def instances(self, part: str) -> int:
+        return len(self._healthy(part))
+
+    def needs_promotion(self, part: str) -> bool:
+        return any(each.promotable and not each.may_not_be_promoted for each in self._primitives.get(part, ()))
+
+    def is_unpromoted(self, part: str) -> bool:
+        """Return whether a primitive runs, but no instance has the promoted role that it needs."""
+        return self.needs_promotion(part) and bool(self._healthy(part)) and not self.serving.get(part)
+
+    def reason(self, name: str) -> str:
+        """Return why a resource is not running or not promoted, or "" if that is unknown."""
+        found = None if self.is_partial else explain_inactive(self.scheduled, [name]).get(name)
+        if self.is_unpromoted(name) and (found is None or found.kind not in FAILURE_KINDS):
+            return "no instance is in the required role"
+        return "" if found is None else found.text
+
+    def down(self, before: ServiceStates | None = None) -> list[DownResource]:
+        """Return the resources that are down, except those that are stopped on purpose.
+
+        `before` is the state before a change. Operator state does not excuse a resource that ran despite it.
+        """
+        missing = [name for name, nodes in self.serving.items() if not nodes]
+        if self.is_partial or not (missing or self.status.failures):
+            return []
+        causes = OutageCauses(
+            self.scheduled, lambda name: before.active_on(name) if before and before.is_visible(name) else None
+        )
+        recovering = {part.name for each in self.status.services if each.state != "down" for part in each.parts}
+        found = []
+        for name in missing:
+            if not causes.is_requested(name):
+                failed = causes.is_failure(name)
+                pending = self.is_unpromoted(name) or (name in recovering and not failed)
+                found.append(DownResource(name, self.reason(name) or "it is not running", pending, failed))
+        return [*found, *self._missing_instances(causes)]
+
+    def _missing_instances(self, causes: OutageCauses) -> Iterator[DownResource]:
+        failed = {base_name(each.resource) for each in self.status.failures}
+        for top in self.status.resources:
+            is_suspect = top.kind in ("clone", "bundle") and not failed.isdisjoint(self.names_in(top.id))
+            if is_suspect and all(self.serving[part] for part in self.parts_of(top.id)):
+                for name, nodes in causes.failed_instances(top.id).items():
+                    yield DownResource(name, self.reason(name), pending=False, failed=True, nodes=self._hosts(nodes))
+
+    def _healthy(self, name: str) -> list[ResourceView]:
+        primitives = (each for each in self._primitives.get(name, ()) if not (each.failed or each.orphaned))
+        return [each for each in primitives if any(node.online and not node.unclean for node in each.nodes)]
+
+    @cached_property
+    def _primitives(self) -> dict[str, list[ResourceView]]:
+        """The primitive instances of each resource."""
+        found: dict[str, list[ResourceView]] = {}
+        views = list(self.status.resources)
+        for view in views:  # The loop appends to this list.
+            views += view.children
+            if view.kind != "replica":
+                found.setdefault(base_name(view.id), []).extend(view.primitives())
+        return found
+
+    @cached_property
+    def _container_hosts(self) -> dict[str, str]:
+        replicas = (each for top in self.status.resources for each in top.children)
+        return {
+            each.connection.id: each.container.nodes[0].name
+            for each in replicas
+            if each.connection and each.container and each.container.nodes
+        }
+
+    def _hosts(self, nodes: Iterable[str]) -> list[str]:
+        return list(dict.fromkeys(self._container_hosts.get(each, each) for each in nodes))
