@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import io
+import json
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import count
-from typing import cast
+from typing import Any, cast
 
 from msgspec.structs import replace
 
@@ -17,6 +18,7 @@ from cib.requests import Request
 from crmd import messages
 from crmd.client import Client
 from crmd.messages import ClientReply, ClientRequest, Failed
+from crmsh.invocation.json_output import JsonOutput
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
@@ -43,15 +45,24 @@ class Administrator(Observer):
         """The output of the latest `crm` command."""
         site.cluster.observers.append(self)
 
-    def crm(self, *lines: str, force: bool = False) -> bool:
+    def crm(
+        self,
+        *lines: str,
+        force: bool = False,
+        wait: bool = False,
+        dry_run: bool = False,
+        output: JsonOutput | None = None,
+    ) -> bool:
         """Run lines in one shell session, and return whether they succeeded."""
         client = Client(lambda: cast(FramedSocket, None))  # Every request is intercepted.
-        client.intercept = self._answer
+        client.intercept = self.answer
         out = io.StringIO()
         shell = ShellSession(LiveBackend(client=client), force=force, display="plain", out_stream=out, err_stream=out)
-        shell.path, shell.debug = [LEVEL], True
+        shell.path, shell.debug, shell.wait, shell.json = [LEVEL], True, wait, output
+        shell.dry_run = dry_run
+        shell.ask = lambda _question: ""  # Never read the terminal on which the sweep runs.
         shell.preferences["check-frequency"] = "never"  # The agents are not installed on this machine.
-        self._site.log(f"# crm {'-F ' * force}{'; '.join(lines)}")
+        self._site.log(f"# crm {'-F ' * force}{'-w ' * wait}{'--dry-run ' * dry_run}{'; '.join(lines)}")
         with _virtual_time(self._site):
             for line in lines:
                 if not shell.failed:
@@ -65,6 +76,13 @@ class Administrator(Observer):
             # The shell also catches the exceptions of daemons that run while it waits.
             raise RuntimeError(self.output.splitlines()[-1])
         return not shell.failed
+
+    def preview(self, line: str, option: str) -> dict[str, Any]:
+        """Run a line with --json and with --dry-run or --check, and return its document."""
+        output = JsonOutput()
+        is_global = option == "--dry-run"
+        succeeded = self.crm(line if is_global else f"{line} {option}", dry_run=is_global, output=output)
+        return dict(json.loads(output.text(ok=succeeded)))
 
     def cibadmin(self, request: Request) -> bool:
         """Send a CIB request without any of the shell's checks, and return whether it succeeded."""
@@ -80,12 +98,12 @@ class Administrator(Observer):
 
     def _send(self, command: str, request: ClientRequest) -> bool:
         self._site.log(f"# {command}")
-        reply = self._answer(request)
+        reply = self.answer(request)
         if isinstance(reply, Failed):
             self._site.log(f"  > {reply.text}")
         return not isinstance(reply, Failed)
 
-    def _answer(self, request: ClientRequest) -> ClientReply:
+    def answer(self, request: ClientRequest) -> ClientReply:
         """Answer the requests that the daemon serves itself, and pass the others to the controller's core."""
         console = self._site.console()
         if console is None or console.state is None:

@@ -58,8 +58,10 @@ class Services:
         self.instances: list[Instance] = []
         self.slow: dict[str, int] = {}
         """The duration of the tested resource's next execution of an action."""
-        self.failing_starts: set[str] = set()
-        """The nodes on which the tested resource fails to start."""
+        self.failing_starts: set[tuple[str, str]] = set()
+        """The subjects that fail to start, each with a node."""
+        self.failing_promotions: set[str] = set()
+        """The nodes on which the next promotion fails."""
         self.on_begin: Callable[[str, Operation], None] = lambda _node, _operation: None
         self.on_failure: Callable[[str, Operation, int], None] = lambda _node, _operation, _code: None
 
@@ -139,10 +141,13 @@ class Agents(SimulatedResources):
         if operation.action == "start" and instance is None and service:
             instance = Instance(service, self._node, operation.container, subject_of(operation.resource))
             self._real.instances.append(instance)
-            if _is_tested(operation) and self._node in self._real.failing_starts:
+            if operation.agent.provider == PROVIDER and (instance.subject, self._node) in self._real.failing_starts:
                 instance.failing.add("start")
         elif operation.action == "promote" and instance is not None:
             instance.state = "promoted"
+            if self._node in self._real.failing_promotions:
+                self._real.failing_promotions.remove(self._node)
+                instance.failing.add("promote")
 
     def _lacks_container(self, operation: Operation) -> bool:
         return bool(operation.container) and all(each.node != self._node for each in self._real.of(operation.container))

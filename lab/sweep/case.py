@@ -54,6 +54,18 @@ class Case:
         tops = (top for top in self.site.select("resources/*") if any(map(_is_tested, top.iter("primitive"))))
         return next((top.get("id", "") for top in tops), APP)
 
+    def expand(self, line: str) -> str:
+        """Replace the placeholders of a command line."""
+        return line.format(
+            name=self.name,
+            new=RENAMED if self.name == APP else APP,
+            top=self.top,
+            host=self.host,
+            spare=self.spare,
+            connection=self.setup.connection,
+            now=self.site.world.now,
+        )
+
     def service_of(self, resource: str) -> str:
         """Return the service that a resource is configured to control, or an empty string."""
         pairs = self.site.select(f"resources//primitive[@id='{resource}']//nvpair[@name='svc']")

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from tempfile import NamedTemporaryFile
 
 from cib.document import Document
 from cib.requests import Request
 from lab.sweep.case import Case
 from lab.sweep.setups import APP, OTHER
+from lab.sweep.verdicts import Waiting, is_resumed
 
 _SLOW_STOP_MS = 4_000
 
@@ -58,11 +60,13 @@ def erase(path: str, case: Case) -> bool:
     return case.admin.cibadmin(Request("delete", xpath=path.format(host=case.host)))
 
 
-def resume(case: Case) -> bool:
+def resume(case: Case, *, waits: bool = False) -> bool:
     """End every form of maintenance that the configuration contains."""
     if not case.site.has_quorum():
         return False
     case.oracle.requests -= {"maint", "nodemaint", "rscmaint", "unmanage"}
+    if waits:
+        return bool([command for command in _resume_commands(case) if Waiting(command, is_resumed)(case)])
     return bool([command for command in _resume_commands(case) if case.admin.crm(f"{command} --yes")])
 
 
@@ -89,6 +93,26 @@ def enable(case: Case) -> bool:
         *(f"resource start {name}" for name in _marked(case, "resources", "target-role", "Stopped", "Unpromoted")),
     ]
     return bool([command for command in commands if case.admin.crm(command)])
+
+
+def with_pin(case: Case, text: str) -> str:
+    """Return a configuration that allows the tested resource only on the spare node."""
+    return f"{text}location pin {case.top} rule -inf: #uname ne {case.spare}\n"
+
+
+def with_new_parameter(case: Case, text: str) -> str:
+    service = f"svc={case.service_of(case.name)}"
+    return re.sub(r" note=\d+", "", text).replace(service, f"{service} note={case.site.world.now}")
+
+
+def pins(case: Case) -> list[str]:
+    """Return the constraints that exclude nodes."""
+    names = (each.get("id", "") for each in case.site.select("constraints/*"))
+    return [name for name in names if name.startswith(("pin", "cli-ban-"))]
+
+
+def unpin(case: Case) -> bool:
+    return bool(names := pins(case)) and case.admin.crm(f"configure delete {' '.join(names)}")
 
 
 def _marked(case: Case, section: str, name: str, *values: str) -> list[str]:

@@ -55,7 +55,8 @@ def _check_failover(case: Case) -> None:
             return []
         return [service for service in _configured(site) if not site.services.of(service)]
 
-    is_stopped = site.select("resources//nvpair[@value='Stopped']") or case.oracle.requests
+    is_stopped = site.select("resources//nvpair[@value='Stopped']") or case.oracle.requests or edits.pins(case)
+    is_stopped = is_stopped or site.select("nodes//nvpair[@name='standby'][@value='on']")
     if is_stopped or site.cluster.power.failures_left or site.services.failing_starts:
         return
     if not site.run_until(lambda: not waiting(), _ROUNDS * _RECOVERY_MS, _POLL_MS):
@@ -64,6 +65,7 @@ def _check_failover(case: Case) -> None:
 
 def _repair(site: Site) -> None:
     site.services.failing_starts.clear()
+    site.services.failing_promotions.clear()
     for instance in site.services.instances:
         instance.failing.clear()
     site.reconnect()
@@ -75,7 +77,7 @@ def _repair(site: Site) -> None:
 def _return_to_service(case: Case, removed: set[str]) -> None:
     """Undo the administrator's requests, and retire the deleted nodes that are not yet in `removed`."""
     site = case.site
-    for undo in (faults.start_nodes, edits.resume, edits.enable):
+    for undo in (faults.start_nodes, edits.resume, edits.enable, edits.unpin):
         if undo(case):
             site.settle()
     for name, machine in site.machines.items():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from lab.simulator.nodes.machine import SimulatedMachine
 from lab.sweep.case import SLOW_MS, Case
 from lab.sweep.oracle import POWER_CUT
-from lab.sweep.setups import APP, IDLE, MONITOR_MS, REMOTE, VM
+from lab.sweep.setups import APP, IDLE, MONITOR_MS, REMOTE, TAIL, VM
 from lab.sweep.site import DEADTIME_MS
 
 _SHUTDOWN_MS = 30_000
@@ -148,14 +148,32 @@ def fail(action: str, case: Case) -> bool:
     instance.failing.add(action)
     if action == "stop":
         return True
+    case.oracle.has_hidden_changes |= (
+        case.setup.moment != IDLE or case.oracle.is_suspended or "nodemaint" in case.oracle.requests
+    )
     case.oracle.allow_stop(APP, case.host)
     allow_failed_migration(case)
     if action == "start":
-        case.site.services.failing_starts.add(case.host)
+        case.site.services.failing_starts.add((APP, case.host))
     if action != "monitor":
         case.site.services.end(instance)
     if case.setup.moment == IDLE:
         case.site.run(MONITOR_MS)
+    return True
+
+
+def break_targets(case: Case, *, everywhere: bool) -> bool:
+    """Make the tested service fail to take over on the spare node, or on every node but the host.
+
+    In a group, only the last member fails, so that a part of the service does start.
+    """
+    services = case.site.services
+    nodes = set(case.site.machines) - {case.host} if everywhere else {case.spare}
+    subject = TAIL if case.setup.kind in ("group", "dependent") else APP
+    services.failing_starts |= {(subject, node) for node in nodes}
+    services.failing_promotions |= nodes if subject == APP else set()
+    case.oracle.has_faults = True
+    case.oracle.allow_stop(APP, *nodes)
     return True
 
 
@@ -173,6 +191,7 @@ def move_by_hand(case: Case) -> bool:
         return False
     else:
         here.node = case.spare
+    case.oracle.has_hidden_changes = True
     case.oracle.allow_stop(APP)
     return True
 

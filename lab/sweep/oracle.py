@@ -32,6 +32,9 @@ class Harm(StrEnum):
     UNMONITORED = "unmonitored"
     UNWANTED_ACTION = "unwanted-action"
     NEEDLESS_STOP = "needless-stop"
+    WRONG_EXIT_CODE = "wrong-exit-code"
+    WRONG_PREVIEW = "wrong-preview"
+    LEFTOVER = "leftover"
 
 
 class Oracle(Observer):
@@ -55,6 +58,11 @@ class Oracle(Observer):
         """The names of the steps that have stopped the tested resource or suspended management, until undone."""
         self.has_faults = False
         """Whether a fault has occurred, so that recovery may need a cleanup."""
+        self.has_hidden_changes = False
+        """Whether a service has changed while no monitor could report it."""
+        self.failed_operations = 0
+        self.interrupted: set[str] = set()
+        """The subjects that were stopped, demoted or migrated, and the nodes that were fenced."""
         site.cluster.observers.append(self)
         site.services.on_begin = self._operation_begins
         site.services.on_failure = self._operation_failed
@@ -108,6 +116,7 @@ class Oracle(Observer):
             self.report(Harm.NEEDLESS_FENCING, f"{machine.name} was reset: {reason}")
         if reason != POWER_CUT:
             self._fenced.add(machine.name)
+            self.interrupted |= set() if is_guest else {machine.name}
             self.allow_quorum_loss(machine.name)
         self.allow_fencing(machine.name)
 
@@ -121,6 +130,7 @@ class Oracle(Observer):
 
     def _operation_failed(self, node: str, operation: Operation, code: int) -> None:
         self._site.log(f"{node}: {operation.action} {operation.resource} fails with exit code {code}")
+        self.failed_operations += 1
         instance = self._site.services.find(node, operation)
         if operation.action == "stop" and instance and "stop" in instance.failing and not instance.container:
             self.allow_fencing(node)
@@ -135,6 +145,8 @@ class Oracle(Observer):
             self._migration_sources.discard(node)
         here = self._site.services.find(node, operation)
         others = [each for each in self._site.services.of(service) if each is not here]
+        if here and action in ("stop", "demote", "migrate_to"):
+            self.interrupted.add(subject)
         if action == "start":
             is_cloned = "CRM_meta_clone" in operation.meta
             if rivals := [each for each in others if not (is_cloned and each.subject == subject)]:

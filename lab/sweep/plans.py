@@ -8,7 +8,7 @@ from itertools import product
 from typing import NamedTuple
 
 from lab.sweep.setups import IDLE, KINDS, Setup
-from lab.sweep.steps import STEPS
+from lab.sweep.steps import STEPS, WAITING
 
 
 class Sequence(NamedTuple):
@@ -57,7 +57,22 @@ _ERASE = (
     "unwrap", "unbundle", "nodedelete", "conndelete", "restore", "erase-state", "erase-lrm", "erase-node",
 )  # fmt: skip
 
+_ONLY_IN_VERDICTS = {*WAITING, "sparestandby", "badspare", "badothers"} - {"restart", "relocate"}
+_SITUATIONS = (
+    "", "badspare", "badothers", "badspare relocate", "badothers stop", "failstart", "failstop", "sparestandby",
+    "sparestop", "standby", "stop", "demote", "maint", "nodemaint", "unmanage", "power", "clone", "w-ban",
+    "maint nodestop", "nodemaint nodestop", "maint standby", "rscmaint param", "unmanage stop",
+)  # fmt: skip
+"""The steps that precede a waiting command."""
+
 _FINDINGS = (
+    # A part of the service starts on the target of a move.
+    "group idle badothers moveaway",
+    "dependent idle badspare relocate",
+    # A file stops a service that ran despite a node's standby.
+    "group idle sparestandby w-pin",
+    # The end of maintenance causes fencing.
+    "primitive idle maint nodestop w-resume",
     # Management resumes before the cluster has noticed that a guest's daemon is back.
     "guest idle unmanage noderestart",
     # A refresh tries to connect to a guest whose daemon was stopped.
@@ -112,7 +127,7 @@ _FINDINGS = (
     "migratable migrate_to clone noderestart",
     "remote idle maint carrierstop",
 )
-_SAMPLED_PAIRS, _SAMPLED_SUSPENDED = 200, 100
+_SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 
 
 def pairs() -> list[Sequence]:
@@ -130,7 +145,7 @@ def _is_distinctive(pair: Sequence) -> bool:
 
 def exhaustive() -> list[Sequence]:
     """Return every step and every ordered pair of steps, for each setup."""
-    names = [name for name in STEPS if name != "wait"]
+    names = [name for name in STEPS if name not in _ONLY_IN_VERDICTS and name != "wait"]
     return [Sequence(setup, steps) for setup in (*_IDLE, *_SLOW) for n in (1, 2) for steps in product(names, repeat=n)]
 
 
@@ -142,18 +157,29 @@ def suspended() -> list[Sequence]:
     ]
 
 
+def verdicts() -> list[Sequence]:
+    """Return every waiting command in every situation, and during every slow operation."""
+    return [
+        Sequence(setup, (*situation.split(), step))
+        for setup in (*_IDLE, *_SLOW)
+        for situation in (_SITUATIONS if setup.moment == IDLE else _SITUATIONS[:2])
+        for step in WAITING
+    ]
+
+
 def findings() -> list[Sequence]:
     """Return the sequences that have exposed defects."""
     return [Sequence.parse(text) for text in _FINDINGS]
 
 
 def sample() -> list[Sequence]:
-    """Return the findings, a move for each setup, and a fixed selection from the two large plans."""
+    """Return the findings, a move for each setup, and a fixed selection from the three large plans."""
     return [
         *findings(),
         *(Sequence(setup, ("move",)) for setup in (*_IDLE, *_SLOW)),
         *sorted(pairs(), key=shuffled)[:_SAMPLED_PAIRS],
         *sorted(suspended(), key=shuffled)[:_SAMPLED_SUSPENDED],
+        *sorted(verdicts(), key=shuffled)[:_SAMPLED_VERDICTS],
     ]
 
 
@@ -163,5 +189,5 @@ def shuffled(sequence: Sequence) -> bytes:
 
 
 PLANS: dict[str, Callable[[], list[Sequence]]] = {
-    plan.__name__: plan for plan in (pairs, exhaustive, suspended, findings, sample)
+    plan.__name__: plan for plan in (pairs, exhaustive, suspended, verdicts, findings, sample)
 }

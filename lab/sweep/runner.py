@@ -27,6 +27,7 @@ _WARM_UP = (
     "group idle maint nodemaint resume unmanage refresh-app resume restart move param agent swap passon standby rename",
     "remote idle crash cleanup-app erase-lrm restore stop group clone unwrap delete create fence confirm allrestart",
     "primitive idle dcloss nodestart nodestop nodedelete",
+    "primitive idle relocate w-param",
 )
 """These run before the first fork, so that the children inherit the lazily loaded modules and caches."""
 

@@ -8,11 +8,13 @@ from functools import partial
 from typing import Literal
 
 from lab.simulator.nodes.machine import SimulatedMachine
-from lab.sweep import edits, faults
+from lab.sweep import edits, faults, verdicts
 from lab.sweep.case import Case
 from lab.sweep.setups import APP, IDLE, OTHER, RENAMED, VM
+from lab.sweep.verdicts import Waiting
 
 Action = Callable[[Case], bool]
+_APPLY = "configure apply --wait --timeout 30s"
 _PACE_MS = 1000
 _RESOURCE_STATE = ("stop", "rscmaint", "unmanage")
 
@@ -69,6 +71,37 @@ def _can_dissolve(case: Case) -> bool:
     return case.setup.kind not in ("bundle", "dependent") and _has_parent(case)
 
 
+def _is_promotable(case: Case) -> bool:
+    return case.setup.is_promotable
+
+
+def _standby_spare(case: Case) -> bool:
+    case.oracle.allow_evacuation(case.spare)
+    faults.allow_failed_migration(case)
+    return case.admin.crm(f"node standby {case.spare}")
+
+
+_interrupting = partial(Step, stops=(APP,))
+WAITING = {
+    "restart": _interrupting(Waiting("resource restart {top}", verdicts.runs_as_before, preview=""), undoes=("stop",)),
+    "relocate": _interrupting(Waiting("resource move {top} {spare}", verdicts.runs_on_spare, is_atomic=True)),
+    "moveaway": _interrupting(Waiting("resource move {top}", verdicts.runs_elsewhere, is_atomic=True)),
+    "w-ban": _interrupting(Waiting("resource ban {top} {host}", verdicts.has_left_host)),
+    "w-start": Step(Waiting("resource start {top}", verdicts.runs), undoes=("stop", "demote")),
+    "w-stop": _interrupting(Waiting("resource stop {top}", verdicts.is_stopped), lasts=True),
+    "w-promote": Step(
+        Waiting("resource promote {top}", verdicts.runs), applies=_is_promotable, undoes=("stop", "demote")
+    ),
+    "w-demote": _interrupting(
+        Waiting("resource demote {top}", verdicts.is_demoted), applies=_is_promotable, lasts=True, undoes=("stop",)
+    ),
+    "w-standby": Step(Waiting("node standby {host}", verdicts.host_is_empty), lasts=True, evacuates=True),
+    "w-resume": Step(partial(edits.resume, waits=True)),
+    "w-commit": _interrupting(Waiting("configure load update", verdicts.nothing_lost, edit=edits.with_pin)),
+    "w-pin": _interrupting(Waiting(_APPLY, verdicts.nothing_lost, "--check", edits.with_pin)),
+    "w-param": _interrupting(Waiting(_APPLY, verdicts.nothing_lost, "--check", edits.with_new_parameter)),
+}
+"""The steps whose exit codes and previews are checked. With the prefix `w-`, a step makes the request of that name."""
 STEPS = {
     # Management
     "maint": Step("maintenance on", lasts=True),
@@ -80,16 +113,16 @@ STEPS = {
     "stop": Step("resource stop {top}", lasts=True, stops=(APP,)),
     "connstop": Step("resource stop {connection}", applies=_has_connection, lasts=True, stops=(VM,), evacuates=True),
     "enable": Step(edits.enable, ("resource start", "node online")),
-    "restart": Step("resource restart {top}", stops=(APP,), undoes=("stop",)),
+    "sparestandby": Step(_standby_spare),
     "move": Step(lambda case: case.move(case.spare), ("configure location",)),
-    "relocate": Step("resource move {top} {spare}", stops=(APP,)),
     "demote": Step(
         "resource demote {top}",
-        applies=lambda case: case.setup.is_promotable,
+        applies=_is_promotable,
         lasts=True,
         stops=(APP,),
         undoes=("stop",),
     ),
+    **WAITING,
     # History
     "cleanup": Step("resource cleanup"),
     "cleanup-app": Step(f"resource cleanup {APP}"),
@@ -141,6 +174,8 @@ STEPS = {
     "failmonitor": Step(partial(faults.fail, "monitor")),
     "failstart": Step(partial(faults.fail, "start")),
     "failstop": Step(partial(faults.fail, "stop")),
+    "badspare": Step(partial(faults.break_targets, everywhere=False)),
+    "badothers": Step(partial(faults.break_targets, everywhere=True)),
     "power": Step(_on("host", faults.cut_power)),
     "dcloss": Step(_on("dc", faults.cut_power)),
     "carrierloss": Step(_on("carrier", faults.cut_power)),
@@ -171,7 +206,7 @@ def perform(case: Case, name: str) -> bool:
     if not succeeded and console.version()[:2] == epoch:
         return False
     if step.lasts and succeeded:
-        oracle.requests.add(name)
+        oracle.requests.add(name.removeprefix("w-"))
     if case.setup.moment == IDLE and step.settles:
         case.site.settle()
     else:
@@ -182,13 +217,5 @@ def perform(case: Case, name: str) -> bool:
 def _act(case: Case, step: Step) -> bool:
     if not isinstance(step.action, str):
         return step.action(case)
-    line = step.action.format(
-        name=case.name,
-        new=RENAMED if case.name == APP else APP,
-        top=case.top,
-        host=case.host,
-        spare=case.spare,
-        connection=case.setup.connection,
-        now=case.site.world.now,
-    )
+    line = case.expand(step.action)
     return case.admin.crm(line) or (step.insists and case.admin.crm(line, force=True))

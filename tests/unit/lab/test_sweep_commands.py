@@ -59,7 +59,7 @@ NOT_SWEPT = {
         *names("", "attrd_updater crm_master crm_standby hb_standby hb_takeover"),
         *names("configure", "colocation order"),
         *names("node", "utilization status-attr"),
-        *names("resource", "ban clear promote utilization"),
+        *names("resource", "clear utilization"),
         "assist weak-bond",
     },
     "It sets attributes. Steps set the attributes that stop resources or suspend management.": {
@@ -113,7 +113,8 @@ def shell_commands(level: Level = LEVEL, path: str = "") -> dict[str, bool]:
 
 
 def swept() -> set[str]:
-    lines = {" ".join(step.action.split()[:2]) for step in STEPS.values() if isinstance(step.action, str)}
+    actions = (getattr(step.action, "line", step.action) for step in STEPS.values())
+    lines = {" ".join(action.split()[:2]) for action in actions if isinstance(action, str)}
     return lines.union(*(step.commands for step in STEPS.values()))
 
 

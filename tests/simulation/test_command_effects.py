@@ -1,0 +1,281 @@
+"""Waiting commands are judged by their effect on whole services, and killed commands can be finished or undone."""
+
+import re
+from unittest.mock import patch
+
+import pytest
+
+from crmd.messages import UpdateAttribute
+from crmsh.levels.framework.command_framework import ShellSession
+from lab.sweep import edits
+from lab.sweep.case import Case
+from lab.sweep.oracle import Harm
+from manage.actions.move_constraints import leftovers
+from manage.actions.resource_move import can_move
+from manage.configuration.working_copy import WorkingCopy
+from manage.effects.service_states import ServiceStates
+from manage.status.health import findings
+from manage.status.service_status import read_status_with_services
+from tests.simulation.test_sweep import after, private_directories  # noqa: F401
+
+pytestmark = pytest.mark.simulation
+
+
+def succeeds(case: Case, line: str, **how) -> str:
+    assert case.admin.crm(case.expand(line), **how), case.admin.output
+    return case.admin.output
+
+
+def fails(case: Case, line: str, **how) -> str:
+    assert not case.admin.crm(case.expand(line), **how), case.admin.output
+    return case.admin.output
+
+
+def nodes(case: Case, service: str = "A") -> list[str]:
+    return [each.node for each in case.site.services.of(service)]
+
+
+def constraints(case: Case) -> set[str]:
+    return {each.get("id") for each in case.site.select("constraints/rsc_location")}
+
+
+def unfinished(case: Case) -> list[str]:
+    document = case.site.console().core.document.copy()
+    found = findings(read_status_with_services(document), [], leftovers(WorkingCopy(document.root)))
+    return [each.text for each in found if each.code.endswith(".unfinished")]
+
+
+@pytest.fixture
+def apply(tmp_path):
+    def line(text: str, options: str = "--wait") -> str:
+        (tmp_path / "site.crm").write_text(text)
+        return f"configure apply {options} {tmp_path}/site.crm"
+
+    return line
+
+
+class Killed(BaseException):
+    pass
+
+
+def kill(case: Case, line: str) -> None:
+    """Run a command until its first write has taken effect. No later request reaches the cluster."""
+    answer, epoch = case.admin.answer, case.site.console().version()[:2]
+
+    def until_written(request):
+        if case.site.console().version()[:2] != epoch:
+            raise Killed
+        return answer(request)
+
+    with patch.object(case.admin, "answer", until_written), pytest.raises(Killed):
+        case.admin.crm(case.expand(line))
+    case.site.settle()
+
+
+@pytest.mark.parametrize("words", ["", "{spare} force", "{spare} --keep -w"])
+def test_move_fails_if_only_a_part_of_the_group_starts(words):
+    case = after("group idle badothers")
+    output = fails(case, f"resource move parent {words}")
+    assert f"'parent' runs on {case.host}; the constraint was removed" in output
+    assert "start of tail failed" in output
+    assert (nodes(case), nodes(case, "T"), constraints(case)) == ([case.host], [case.host], set())
+
+
+def test_required_ban_becomes_a_preference_that_allows_failover():
+    case = after("primitive@two idle")
+    succeeds(case, "configure location home app 500: {host}")
+    succeeds(case, "resource move app")
+    assert (nodes(case), constraints(case), unfinished(case)) == ([case.spare], {"home", "cli-prefer-app"}, [])
+
+
+def test_move_keeps_the_operators_constraints():
+    case = after("primitive idle badspare")
+    (third,) = set(case.setup.members) - {case.host, case.spare}
+    succeeds(case, "resource move app {host} force --keep")
+    succeeds(case, "resource ban app {spare}")
+    earlier = succeeds(case, "configure show type:location")
+    fails(case, "resource move app {spare}")
+    assert succeeds(case, "configure show type:location") == earlier
+    succeeds(case, f"resource move app {third}")
+    assert constraints(case) == {f"cli-ban-app-on-{case.spare}"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "obstacle", "words"),
+    [
+        ("group@two", "location no tail -inf: {spare}", ""),
+        ("group@two", "location no tail -inf: {spare}", "--keep"),
+        ("group", "location no tail -inf: {spare}", "{spare}"),
+        ("dependent", "location no tail -inf: {spare}", "{spare}"),
+        ("promotable", "location no parent role=Promoted -inf: {spare}", "{spare}"),
+    ],
+)
+def test_impossible_move_stops_nothing(kind, obstacle, words):
+    case = after(f"{kind} idle")
+    succeeds(case, f"configure {obstacle}", wait=True)
+    assert "was not moved" in fails(case, f"resource move parent {words}")
+    assert (case.oracle.interrupted, constraints(case)) == (set(), {"no"})
+    assert not can_move(case.site.console().core.document.root, "parent", case.spare)
+
+
+@pytest.mark.parametrize("kind", ["promotable", "bundle"])
+def test_move_names_the_new_primary(kind):
+    case = after(f"{kind} idle")
+    assert f"'parent' is promoted on {case.spare}" in succeeds(case, "resource move parent {spare}")
+
+
+def test_group_with_a_stopped_member_moves_and_restarts():
+    case = after("group idle")
+    succeeds(case, "configure modgroup parent add other", wait=True)
+    succeeds(case, "resource stop tail", wait=True)
+    succeeds(case, "resource move parent")
+    succeeds(case, "resource restart parent")
+
+
+def test_start_waits_for_a_late_promotion_score():
+    case = after("promotable@two idle stop")
+    for node in case.setup.members:
+        succeeds(case, f"node attribute {node} delete master-app")
+    assert "no instance is in the required role" in fails(case, "resource start parent", wait=True)
+    request = UpdateAttribute(10**6, case.host, "master-app", "10", "reboot")
+    case.site.world.after(20_000, lambda: case.site.console().client_asks(request))
+    succeeds(case, "resource start parent", wait=True)
+
+
+@pytest.mark.parametrize("kind", ["primitive", "remote"])
+@pytest.mark.parametrize(
+    "line", ["node standby {host}", "resource ban app", "node fence {host} -y", "node standby --all"]
+)
+def test_requested_outage_is_not_a_failure(kind, line):
+    case = after(f"{kind} idle")
+    succeeds(case, "configure location only app rule -inf: #uname ne {host}", wait=True)
+    succeeds(case, line, wait=True)
+
+
+def test_file_that_stops_a_service_beside_a_standby_node_is_rolled_back(apply):
+    case = after("group idle sparestandby")
+    text = edits.with_pin(case, succeeds(case, "configure show"))
+    assert "app would be down" in succeeds(case, apply(text, "--check"))
+    assert "the change was rolled back\n" in fails(case, apply(text, "--rollback"))
+    assert nodes(case, "T")
+
+
+def test_new_dependency_on_a_stopped_resource_is_a_failure(apply):
+    case = after("primitive idle stop")
+    assert "other is down" in fails(case, apply(succeeds(case, "configure show") + "order o Mandatory: app other\n"))
+
+
+@pytest.mark.parametrize("kind", ["group", "dependent", "guest"])
+def test_file_may_stop_a_resource_with_its_dependents(apply, kind):
+    case = after(f"{kind} idle")
+    if kind == "guest":
+        succeeds(case, "configure location only app rule -inf: #uname ne r1")
+    service = "svc=V" if kind == "guest" else "svc=A"
+    succeeds(case, apply(succeeds(case, "configure show").replace(service, f"{service} meta target-role=Stopped")))
+    assert not nodes(case)
+
+
+@pytest.mark.parametrize("options", ["--rollback", "--rollback --settle 20s"])
+def test_crash_during_the_settling_period_is_rolled_back(apply, options):
+    case = after("primitive idle")
+    services, text = case.site.services, succeeds(case, "configure show").replace("svc=A", "svc=B")
+    case.site.world.after(12_000 if "20s" in options else 3000, lambda: services.end(services.of("B")[0]))
+    assert "monitor of app failed" in fails(case, apply(text, options))
+    assert (len(nodes(case)), nodes(case, "B")) == (1, [])
+    assert "watching the services" in succeeds(case, apply(text, options))
+
+
+@pytest.mark.parametrize("kind", ["primitive", "group"])
+def test_retry_fails_while_a_clone_instance_is_down(apply, kind):
+    case = after(f"{kind} idle badspare")
+    text = succeeds(case, "configure show") + f"clone copies {case.top}\n"
+    for _ in range(2):
+        assert f"is down on {case.spare}" in fails(case, apply(text))
+    fails(case, "resource start copies", wait=True)
+    succeeds(case, "resource restart copies")
+    succeeds(case, apply(f"{text}location not copies rule -inf: #uname eq {case.spare}\n"))
+
+
+@pytest.mark.parametrize("kind", ["group", "bundle"])
+@pytest.mark.parametrize("repair", ["old file", "new file", "clear"])
+def test_killed_apply_is_finished_or_undone(apply, kind, repair):
+    case = after(f"{kind} idle")
+    old = succeeds(case, "configure show")
+    new = re.sub(r"(?<= )app\b", "app2", old)
+    kill(case, apply(new, "--stop-removed"))
+    assert (nodes(case), unfinished(case)) == ([], ["app was stopped by an unfinished 'crm configure apply'"])
+    assert "will start app" in succeeds(case, apply(old, "--check"))
+    succeeds(case, "resource clear app -w" if repair == "clear" else apply(old if repair == "old file" else new))
+    assert nodes(case)
+    assert "target-role" not in succeeds(case, "configure show")
+
+
+def test_killed_restart_restores_the_role_unless_an_operator_stops_the_resource(apply):
+    case = after("promotable idle")
+    text = succeeds(case, "configure show")
+    succeeds(case, "resource demote parent", wait=True)
+    kill(case, "resource restart parent")
+    assert unfinished(case) == ["parent was stopped by an unfinished 'crm resource restart'"]
+    succeeds(case, "resource restart parent")
+    assert "target-role=Unpromoted" in succeeds(case, "configure show parent")
+    kill(case, "resource restart parent")
+    succeeds(case, "resource stop parent")
+    assert "keeping target-role=Stopped" in succeeds(case, apply(text))
+    assert (nodes(case), unfinished(case)) == ([], [])
+
+
+@pytest.mark.parametrize("node", ["", "{spare}"])
+def test_killed_move_is_finished_by_repeating_it(node):
+    case = after("group idle")
+    kill(case, f"resource move parent {node}")
+    assert "unfinished 'crm resource move'" in unfinished(case)[0]
+    case.oracle.interrupted.clear()
+    succeeds(case, f"resource move parent {node}")
+    assert (case.oracle.interrupted, constraints(case)) == (set(), set())
+
+
+@pytest.mark.parametrize(
+    ("steps", "line", "effect"),
+    [
+        ("maint nodestop", "maintenance off", "fence {host}"),
+        ("maint stop", "configure property maintenance-mode=false", "stop app on {host}"),
+        ("nodemaint standby", "node ready {host}", "move app from {host}"),
+        ("rscmaint param", "maintenance off app", "restart app on {host}"),
+        ("unmanage stop", "resource manage app", "stop app on {host}"),
+    ],
+)
+def test_ending_maintenance_lists_its_effects_and_asks(steps, line, effect):
+    case = after(f"primitive idle {steps}")
+    with patch.object(ShellSession, "confirm", return_value=False):
+        assert case.expand(f"the cluster will {effect}") in fails(case, line)
+    case.site.settle()
+    assert not case.oracle.interrupted
+    assert case.expand(f"the cluster will {effect}") in succeeds(case, line)
+    case.site.settle()
+    assert case.oracle.interrupted
+
+
+def test_harmless_end_of_maintenance_asks_nothing():
+    case = after("dependent idle maint")
+    with patch.object(ShellSession, "confirm", return_value=False):
+        assert succeeds(case, "maintenance off") == ""
+
+
+def test_sweep_detects_a_move_that_accepts_a_part_of_the_service(monkeypatch):
+    def any_part(states):
+        return {name: states.running_on("parent") for name in ("app", "tail")}
+
+    monkeypatch.setattr(ServiceStates, "serving", property(any_part))
+    monkeypatch.setattr(ServiceStates, "instances", lambda _states, _part: 1)
+    assert set(after("group idle badothers moveaway").oracle.failures) == {Harm.WRONG_EXIT_CODE}
+
+
+def test_sweep_detects_an_outage_that_is_blamed_on_an_earlier_standby(monkeypatch):
+    down = ServiceStates.down
+    monkeypatch.setattr(ServiceStates, "down", lambda states, before=None: down(states))
+    assert set(after("group idle sparestandby w-pin").oracle.failures) == {Harm.WRONG_EXIT_CODE, Harm.WRONG_PREVIEW}
+
+
+def test_sweep_detects_a_constraint_of_a_failed_move(monkeypatch):
+    monkeypatch.setattr("manage.actions.resource_move._undo", lambda *_: None)
+    assert set(after("group idle badspare relocate").oracle.failures) == {Harm.LEFTOVER}
