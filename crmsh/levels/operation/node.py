@@ -12,6 +12,7 @@ from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.json_documents import Names, Value
+from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from ipc.lazy_import import on_demand
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.fence_node import request_fencing
@@ -26,6 +27,7 @@ from manage.actions.nodes import (
 )
 from manage.cib_backend import own_name
 from manage.configuration.working_copy import WorkingCopy
+from manage.effects.goals import Goal, Wanted
 from manage.status.queries import node_is_online
 
 if TYPE_CHECKING:
@@ -134,6 +136,7 @@ def standby(session: ShellSession, arguments: list[str]) -> None:
                 )
                 continue
         change_attribute(session.backend, name, "standby", "on", lifetime)
+    session.goals = [Goal(Wanted.EVACUATED, node=name) for name in names]
 
 
 def _has_status(copy: WorkingCopy, node: Element) -> bool:
@@ -156,15 +159,15 @@ def online(session: ShellSession, arguments: list[str]) -> None:
 
 def _maintenance(session: ShellSession, arguments: list[str], value: str) -> None:
     for name in arguments or [own_name(session.backend)]:
-        if session.backend.live:
-            node_element(read_copy(session.backend), name)
-            change_attribute(session.backend, name, "maintenance", value, "forever")
-            continue
 
         def change(copy: WorkingCopy, name: str = name) -> None:
             set_attribute(copy, node_element(copy, name), "maintenance", value)
 
-        edit(session.backend, change)
+        if session.backend.live:
+            confirm_resuming(session, change)
+            change_attribute(session.backend, name, "maintenance", value, "forever")
+        else:
+            edit(session.backend, change)
 
 
 def maintenance(session: ShellSession, arguments: list[str]) -> None:
@@ -227,6 +230,7 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
         request_fencing(session.backend.client(), name)
     except ClientError as error:
         raise CommandError(error.text, error.details, error.rc) from error
+    session.goals = [Goal(Wanted.CONFIRMED)]
     session.info(f"'{name}' was fenced")
 
 
@@ -238,6 +242,7 @@ def clearstate(session: ShellSession, arguments: list[str]) -> None:
         f"If node {name} is still running, this can corrupt data. Have you verified that it is powered off?"
     ):
         raise CommandError(f"'{name}' was not declared down: confirm at the prompt, or use -F")
+    session.goals = [Goal(Wanted.CONFIRMED)]
     try:
         session.backend.client().confirm_fenced(name)
     except ClientError as error:
