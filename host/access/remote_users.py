@@ -175,9 +175,11 @@ def copy_to(others: Sequence[str]) -> dict[str, str]:
             wanted = [node for node in others if node not in refused]
             done = put_file(wanted, str(path), _read(path), path.stat().st_mode & 0o777, COPY_TIMEOUT_S)
             refused |= {ran.node: ran.err.strip() or f"exit code {ran.code}" for ran in done if ran.code}
-    source, target = shlex.quote(str(directory)), shlex.quote(str(directory.parent))
-    advice = f"to copy the files manually, run: scp -rp {source}"
-    return {node: f"{refused[node]}; {advice} root@{node}:{target}/" if node in refused else "" for node in others}
+    return dict.fromkeys(others, "") | {
+        node: f"{error}; to copy the files manually, run: scp -rp {shlex.quote(str(directory))} "
+        f"root@{node}:{shlex.quote(str(directory.parent))}/"
+        for node, error in refused.items()
+    }
 
 
 def users_text() -> str:

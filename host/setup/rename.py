@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
-
 from heartbeat.config.corosync_conf import with_value
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import NAME_PATH, Rollout
-from manage.actions import cluster_lock
 from manage.actions.edit_configuration import set_property
-from manage.actions.procedure import ProcedureContext
+from manage.actions.procedure import ProcedureContext, exclusive
 from manage.cib_backend import read_cib
 from manage.common.tool_error import Failure
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
@@ -21,7 +18,7 @@ def rename_cluster(context: ProcedureContext, name: str) -> None:
     context.info(f"the cluster is now named {name}")
     if name and context.backend.live and local_corosync.is_engine():
         try:
-            with nullcontext() if context.dry_run else cluster_lock.locked("'crm cluster rename'", context.info):
+            with exclusive(context, "'crm cluster rename'"):
                 _rename_in_corosync(context, node_list.ring_name(name))
         except Failure as error:  # The property is set, which is all that the exit status promises.
             context.warning("\n".join((f"cannot update {NAME_PATH} in corosync.conf: {error.text}", *error.details)))

@@ -13,7 +13,6 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib
 from crmsh.levels.setup.cluster_init_options import STAGES, InitOptions, for_new_cluster, parse_arguments
 from crmsh.levels.setup.cluster_join import print_invitation
-from crmsh.levels.setup.cluster_lock import locked
 from crmsh.levels.setup.setup_options import applied, converted, name_for_setup
 from crmsh.levels.setup.unattended_setup import read_secret_line
 from heartbeat.ip_addresses import is_ipv6
@@ -28,6 +27,7 @@ from host.setup.creation import NewCluster, OptionalStage
 from host.setup.machine_state import SetupResult
 from ipc.system.node_name import local_node_name
 from manage.actions.fence_agent_detection import suggest_agents
+from manage.actions.procedure import exclusive
 from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.common.option_parser import Parsed
 
@@ -41,7 +41,7 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     options = parse_arguments(arguments)
     with applied(session, options) as logins, ExitStack() as stack:
         if stage := next((each for each in STAGES if each.name in options.words), None):
-            with locked(session, "init"):
+            with exclusive(session, "'crm cluster init'"):
                 stage.check(session, options, logins)
                 stage.set_up(session, options, logins)
             return
