@@ -33,13 +33,13 @@ if TYPE_CHECKING:
         cluster_init_options,
         cluster_join,
         cluster_leave,
-        cluster_lock,
         cluster_rename,
         node_removal,
     )
     from crmsh.levels.stack import cluster_adopt, cluster_engine, cluster_timing, key_rotation
     from crmsh.shell import value_completion
     from host.sbd import timing as sbd_timing
+    from manage.actions import procedure
 else:
     cluster_adopt = on_demand("crmsh.levels.stack.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.operation.cluster_backup")
@@ -54,7 +54,6 @@ else:
     cluster_init_options = on_demand("crmsh.levels.setup.cluster_init_options")
     cluster_join = on_demand("crmsh.levels.setup.cluster_join")
     cluster_leave = on_demand("crmsh.levels.setup.cluster_leave")
-    cluster_lock = on_demand("crmsh.levels.setup.cluster_lock")
     cluster_rename = on_demand("crmsh.levels.setup.cluster_rename")
     cluster_rolling_restart = on_demand("crmsh.levels.operation.cluster_rolling_restart")
     cluster_services = on_demand("crmsh.levels.operation.cluster_services")
@@ -64,6 +63,7 @@ else:
     key_rotation = on_demand("crmsh.levels.stack.key_rotation")
     node_removal = on_demand("crmsh.levels.setup.node_removal")
     sbd_timing = on_demand("host.sbd.timing")
+    procedure = on_demand("manage.actions.procedure")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
@@ -83,14 +83,15 @@ class Membership(Struct, frozen=True):
 
 
 def _serialized(name: str, command: Run, only_with: str = "") -> Run:
-    """Wrap a command so that it holds the cluster's membership lock while it runs.
+    """Wrap a command so that it holds the cluster-wide lock while it runs.
 
     This keeps it from changing configuration files while a node is being added. If `only_with` is set, the lock is
     taken only when the command's arguments include that word.
     """
 
     def run(session: ShellSession, arguments: list[str]) -> None:
-        with cluster_lock.locked(session, name) if not only_with or only_with in arguments else nullcontext():
+        is_change = not only_with or only_with in arguments
+        with procedure.exclusive(session, f"'crm cluster {name}'") if is_change else nullcontext():
             command(session, arguments)
 
     return run

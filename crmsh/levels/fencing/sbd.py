@@ -20,11 +20,11 @@ from crmsh.levels.framework.command_framework import (
     commands,
 )
 from crmsh.levels.framework.confirmations import with_confirmation_flags
-from crmsh.levels.setup.cluster_lock import locked
 from crmsh.shell.completion_sources import source
 from host.sbd import changes
 from host.sbd.changes import Request, cluster_nodes, query_all
 from manage.actions.edit_configuration import read_copy
+from manage.actions.procedure import exclusive
 from manage.actions.sbd import (
     SbdDaemon,
     Slot,
@@ -216,7 +216,7 @@ def _serialised(run: Run) -> Run:
 
     @with_confirmation_flags
     def serialised(session: ShellSession, arguments: list[str]) -> None:
-        with nullcontext() if arguments[:1] == ["show"] else locked(session, "init sbd"):
+        with nullcontext() if arguments[:1] == ["show"] else exclusive(session, "'crm cluster init sbd'"):
             run(session, arguments)
 
     return serialised
