@@ -88,5 +88,5 @@ def next_steps(copy: WorkingCopy, nodes: list[SbdNode]) -> Iterator[str]:
         if is_stopped(copy, name):
             yield f"'{name}' is stopped but ready for use: run 'crm resource start {name}'"
         elif more := nodes[0].missing(ready, written):
-            value = shlex.quote(",".join([*written, *more]))
-            yield f"to use {', '.join(more)} for fencing, run 'crm resource param {name} set devices {value}'"
+            command = f"crm resource param {name} set devices {shlex.quote(','.join([*written, *more]))}"
+            yield f"to use {', '.join(more)} for fencing, run '{command}'"

@@ -26,9 +26,9 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
         text = f"{name} is offline and cannot rejoin with the old key: run 'crm cluster add {name}' on this node"
         session.warning(f"{text}, then run the printed command on {name}")
     path = NodeDirectories.from_environment().config
-    if outdated.arbiter:
-        text = f"the arbiter {outdated.arbiter} cannot vote until you copy the new key to it"
-        session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {outdated.arbiter}:/etc/ha.d/")
+    if name := outdated.arbiter:
+        text = f"the arbiter {name} cannot vote until you copy the new key to it"
+        session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {name}:/etc/ha.d/")
 
 
 def _rotate_remote_authority(session: ShellSession, option: str) -> None:
