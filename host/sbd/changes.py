@@ -22,7 +22,7 @@ from heartbeat.messages import Engine
 from host.install import sbd_unit
 from host.sbd import diskless, preconditions, timing
 from ipc.files.node_directories import NodeDirectories
-from manage.actions import sbd_fence_devices, shared_disks, temporary_settings, watchdog_devices
+from manage.actions import sbd_fence_devices, shared_disks, watchdog_devices
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_everywhere
 from manage.actions.procedure import (
@@ -53,6 +53,7 @@ from manage.actions.sbd import (
     write_disk,
 )
 from manage.actions.sbd_fence_devices import is_stopped, sbd_devices
+from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily, temporary_stops
 from manage.cib_backend import BackendError, read_cib
 from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
@@ -67,7 +68,6 @@ from stonith.sbd import (
 
 DISKS_MAX = 3
 """The maximum number of disks that sbd supports."""
-_PROCEDURE = "sbd-change"
 
 
 class Outcome(Enum):
@@ -254,9 +254,9 @@ def change(context: ProcedureContext, daemons: list[SbdDaemon], request: Request
     return outcome
 
 
-def paused_devices(root: Element) -> list[str]:
+def paused_devices(cib: Element) -> list[str]:
     """Return the fence devices in a CIB that an unfinished change has disabled."""
-    return temporary_settings.stopped_resources(root, _PROCEDURE)
+    return [each.resource for each in temporary_stops(cib, ["sbd"])]
 
 
 def _is_in_effect(planned: Plan) -> bool:
@@ -318,10 +318,10 @@ def apply_now(context: ProcedureContext, planned: Plan, *, enables_fencing: bool
 
     def pause(copy: WorkingCopy) -> None:
         for name in enabled:
-            temporary_settings.stop_resource(copy, name, _PROCEDURE)
+            stop_temporarily(copy, name, "sbd")
 
     def resume(copy: WorkingCopy) -> list[str]:
-        temporary_settings.resume_resources(copy, _PROCEDURE)
+        end_temporary_stops(copy, paused_devices(copy.cib), ["sbd"])
         if enables_fencing:
             sbd_fence_devices.enable_fencing(copy)
         sbd_fence_devices.set_on_all(copy, "devices", ",".join(disks))
@@ -350,7 +350,7 @@ def apply_now(context: ProcedureContext, planned: Plan, *, enables_fencing: bool
     settle(context)
     for text in (*changes, f"sbd watches {', '.join(disks)} on {', '.join(planned.nodes)}"):
         context.info(text)
-    if not (enabled or paused_devices(current.root) or enables_fencing):
+    if not (enabled or paused_devices(current.cib) or enables_fencing):
         context.warning("no SBD fence device is enabled: run 'crm sbd status' to see the next step")
     _warn_about_disk_count(context, disks)
 

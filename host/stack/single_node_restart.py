@@ -11,7 +11,7 @@ from host.corosync.config_rollout import Rollout, refuse
 from host.joining.bootstrap import wait_until_it_runs
 from host.restarting.node_restart import restart_and_wait, restart_local_stack
 from ipc.system.node_name import local_node_name
-from manage.actions import temporary_settings
+from manage.actions import temporary_maintenance
 from manage.actions.edit_configuration import edit
 from manage.actions.procedure import (
     ProcedureContext,
@@ -48,7 +48,7 @@ def apply(context: ProcedureContext, text: str) -> None:
     before, needs_maintenance = local_corosync.read_text(), _needs_maintenance(context)
     if needs_maintenance:
         context.warning("enabling maintenance mode: if this command is interrupted, repeat it")
-        edit(context.backend, lambda copy: temporary_settings.begin_maintenance(copy, _PROCEDURE))
+        edit(context.backend, lambda copy: temporary_maintenance.begin_maintenance(copy, _PROCEDURE))
         settle(context)
     context.info("restarting the cluster")
     with clean_exit_on_signal():
@@ -64,9 +64,9 @@ def apply(context: ProcedureContext, text: str) -> None:
 
 def end_own_maintenance(context: ProcedureContext) -> None:
     """End the maintenance mode that this run, or an interrupted one, has enabled."""
-    if temporary_settings.owns_maintenance(read_cib(context.backend), _PROCEDURE):
+    if temporary_maintenance.owns_maintenance(read_cib(context.backend), _PROCEDURE):
         settle(context)
-        edit(context.backend, lambda copy: temporary_settings.end_maintenance(copy, _PROCEDURE))
+        edit(context.backend, lambda copy: temporary_maintenance.end_maintenance(copy, _PROCEDURE))
 
 
 def _needs_maintenance(context: ProcedureContext) -> bool:

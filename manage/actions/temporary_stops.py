@@ -1,4 +1,4 @@
-"""Stops resources for a procedure, in a way that any later command can undo if the procedure is killed."""
+"""Stops resources for a procedure, in a way that a later command can undo if the procedure is killed."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from manage.actions.resource_parameters import find_resource, set_meta_of
 from manage.configuration.temporary_marks import STOP_INFIX, Procedure, StopMark
 from manage.configuration.working_copy import WorkingCopy
 
+_SAFE_TO_END: tuple[Procedure, ...] = ("apply", "restart")
+"""Any command may end the stops of these procedures. An SBD device must stay stopped until sbd runs again."""
 _ROLES = "meta_attributes/nvpair[@name='target-role']"
 _MARKED = finder(f"configuration/resources//{_ROLES}[@value='Stopped'][contains(@id, '{STOP_INFIX}')]")
 
@@ -38,18 +40,20 @@ def stop_temporarily(
     return notices
 
 
-def temporary_stops(cib: Element) -> list[TemporaryStop]:
+def temporary_stops(cib: Element, procedures: Collection[Procedure] = _SAFE_TO_END) -> list[TemporaryStop]:
     """Return the temporary stops of running and killed procedures."""
     return [
         TemporaryStop(list(pair.iterancestors())[1].get("id", ""), pair, mark)
         for pair in _MARKED(cib)
-        if (mark := StopMark.of(pair)) is not None
+        if (mark := StopMark.of(pair)) is not None and mark.procedure in procedures
     ]
 
 
-def end_temporary_stops(copy: WorkingCopy, names: Collection[str]) -> list[TemporaryStop]:
+def end_temporary_stops(
+    copy: WorkingCopy, names: Collection[str], procedures: Collection[Procedure] = _SAFE_TO_END
+) -> list[TemporaryStop]:
     """Restore the target roles of resources, and return the stops that have ended."""
-    ended = [each for each in temporary_stops(copy.cib) if each.resource in names]
+    ended = [each for each in temporary_stops(copy.cib, procedures) if each.resource in names]
     for each in ended:
         if each.mark.previous:
             copy.document.update_attributes(each.pair, {"id": each.mark.pair_id, "value": each.mark.previous})

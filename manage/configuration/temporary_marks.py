@@ -7,25 +7,26 @@ further ACL permission, and means nothing to the daemons of any version.
 from __future__ import annotations
 
 import re
-from typing import Literal
+from typing import Literal, cast
 
 from msgspec import Struct
 
 from cib.tree.xml import Element
 from manage.configuration.comments import comment_lines
 
-Procedure = Literal["apply", "restart", "move"]
+Procedure = Literal["apply", "restart", "move", "sbd"]
 COMMANDS: dict[Procedure, str] = {
     "apply": "crm configure apply",
     "restart": "crm resource restart",
     "move": "crm resource move",
+    "sbd": "crm sbd",
 }
 STOP_INFIX = "-stopped-by-"
 RESTART_SUFFIX = "-for-restart"
 MOVE_COMMENT = "# temporary: crm resource move"
 """A move is marked by a comment, because ACLs and other tools refer to its constraint by ID."""
 _UNSET = "unset"
-_STOP = re.compile(rf"(.+){STOP_INFIX}(apply|restart)-was-([A-Za-z]+)")
+_STOP = re.compile(rf"(.+){STOP_INFIX}(apply|restart|sbd)-was-([A-Za-z]+)")
 
 
 class StopMark(Struct, frozen=True):
@@ -41,7 +42,7 @@ class StopMark(Struct, frozen=True):
     def of(cls, pair: Element) -> StopMark | None:
         if (found := _STOP.fullmatch(pair.get("id", ""))) is None:
             return None
-        return cls(found[1], "apply" if found[2] == "apply" else "restart", "" if found[3] == _UNSET else found[3])
+        return cls(found[1], cast("Procedure", found[2]), "" if found[3] == _UNSET else found[3])
 
     @property
     def marked_id(self) -> str:

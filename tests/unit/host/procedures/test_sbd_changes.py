@@ -58,6 +58,22 @@ def test_device_that_the_administrator_stopped_stays_stopped(sbd):
     assert (sbd.watched["n2"], sbd.fencing_disks) == (BOTH, [])
 
 
+def test_other_commands_do_not_enable_a_paused_device(sbd, tmp_path):
+    (file := tmp_path / "cluster.crm").write_text(sbd.nodes.crm("configure show").out + "property batch-limit=5\n")
+    sbd.nodes.on("^systemd-run", (1, "failed"))
+    assert sbd.nodes.crm(ADD).failed
+    sbd.nodes.crm("resource clear kill", "resource restart kill", f"configure apply {file}", force=True)
+    assert "batch-limit" in sbd.nodes.crm("configure show").out
+    assert not sbd.fencing_disks
+
+
+@pytest.mark.parametrize("parent", ["group fencing kill", "clone fencing kill meta target-role=Started"])
+def test_device_in_a_container_is_paused_and_resumed(make_nodes, parent):
+    sbd = FakeSbd(make_nodes(*FENCING, parent))
+    ran = sbd.nodes.crm(ADD)
+    assert sbd.fencing_disks == [",".join(BOTH)], ran.err
+
+
 def test_purge_deletes_the_device_before_sbd_stops(sbd):
     assert not sbd.nodes.crm("sbd purge -y").failed
     assert not any(sbd.watched.values())
