@@ -32,6 +32,8 @@ def about_notices(
     groups = ([member.id for member in resource.primitives()] for resource in status.resources)
     explained = stopped | {member for members in groups if not stopped.isdisjoint(members) for member in members}
     explained |= {node.name for node in status.nodes if node.unclean or node.absent}
+    # The notice that a node must be fenced lasts until the end of the transition that fenced it.
+    explained |= {each.node for each in found if each.code in ("nodes.fenced", "failures.node-fenced")}
     in_loop = {name for each in reports if each.code == "constraint.loop" for name in each.resources}
     covered = {"repeating": failing, "configuration": misconfigured, "state": explained, "ordering-loop": in_loop}
     for text in status.advice:
