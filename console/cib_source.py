@@ -28,6 +28,7 @@ from manage.history.log_locations import HistorySource, NodeLogs, open_source
 from manage.history.scheduler_inputs import saved_input, saved_inputs
 from manage.status.cib_patch_events import News
 from manage.status.controller_status import ControllerStatus
+from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import Finding
 from pengine.document.cluster_state import ClusterState as EngineState
 from pengine.explain.availability_types import Service
@@ -76,6 +77,8 @@ class LoadedCib(Struct, frozen=True):
     """The membership and quorum state reported by the controller."""
     checked: tuple[Finding, ...] = (A_FILE,)
     """The results of the health checks that query the nodes."""
+    failover: tuple[ServiceFailover, ...] = ()
+    """The failover readiness that those checks found."""
 
 
 class ConnectionStatus(Struct, frozen=True):

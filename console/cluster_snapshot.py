@@ -13,7 +13,7 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.values.validation_reports import Report
 from console.cib_source import ClusterOrigin, ConnectionStatus, LoadedCib
-from host.health.assessment import all_findings
+from host.health.assessment import A_FILE, all_findings, results_for_file
 from ipc import exit_codes
 from manage.actions.move_constraints import leftovers
 from manage.cib_backend import Backend
@@ -27,6 +27,8 @@ from manage.simulation.placement_explanation import remedies_for
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import TransitionSummary, summarize
 from manage.status.acl_filtered import mark_hidden
+from manage.status.background_health_results import LiveResults, still_current
+from manage.status.failover_readiness import ServiceFailover
 from manage.status.health import findings_from_status
 from manage.status.health_finding import Finding
 from manage.status.model import ClusterStatus
@@ -195,13 +197,24 @@ class Snapshot:
             return findings_from_status(self.brief_status, A_PART)
         if reading.outlined is not None:
             return findings_from_status(self.brief_status, OUTLINED, reading.checked)
-        # Only the complete status has the bans, which decide whether a failed probe matters.
-        probe_failed = any(each.probe_failures for top in self.brief_status.resources for each in top.primitives())
-        status = replace(self.brief_status, bans=self.status.bans) if probe_failed else self.brief_status
+        status = self.brief_status
         standing = names_to_explain(status)
         why = explain_inactive(self._decided, standing) if standing else {}
         reports, moves = self.configured.reports, leftovers(self.copy)
-        return all_findings(reading.document, status, reports, moves, why, reading.checked, self._model)
+        return all_findings(reading.document, status, reports, moves, why, self._checked.findings, self._model)
+
+    @cached_property
+    def _checked(self) -> LiveResults:
+        if self.reading.live is None and self.is_whole and self.reading.checked == (A_FILE,):
+            return results_for_file(self.reading.document, self.brief_status)
+        return LiveResults(list(self.reading.checked), self.reading.failover)
+
+    @cached_property
+    def failover(self) -> dict[str, ServiceFailover]:
+        """Return the failover readiness of the running services, by name. Raises Failure."""
+        if self.reading.part is not None or (self.contact is not None and self.contact.is_lost):
+            return {}
+        return {each.service: each for each in still_current(self._checked.failover, self.brief_status)}
 
     def _model(self) -> Cluster:
         """Return a model with the recorded state of the resources, reusing one if possible."""

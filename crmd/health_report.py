@@ -23,6 +23,8 @@ class HealthReport(msgspec.Struct, frozen=True):
     """Why there is no current result."""
     is_pending: bool = False
     """Whether a result is expected soon."""
+    failover: bytes = b""
+    """The failover readiness of the services, as compressed JSON. A released DC sends none."""
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -43,3 +45,4 @@ class HealthRun(msgspec.Struct, frozen=True):
     findings: bytes
     problems: tuple[Problem, ...] = ()
     """The most severe first. Empty unless an alert needs them."""
+    failover: bytes = b""

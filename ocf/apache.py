@@ -17,7 +17,7 @@ from ocf.lib.shell_arguments import split_parameter
 from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
 
-_PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
+PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
 _CONFIGURATIONS = ("/etc/apache2/httpd.conf", "/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf")
 _PIDFILE = re.compile(r'^PidFile: "(.+)"$', re.MULTILINE)
 _STATUS_PAGE = "/server-status"
@@ -36,21 +36,26 @@ done
 """A script that creates the runtime directories that Debian's configuration needs. A reboot removes them."""
 
 
-def _configuration(call: Call) -> str:
+def configuration_file(call: Call) -> str:
     return call.text("configfile") or next((each for each in _CONFIGURATIONS if os.path.isfile(each)), "")
 
 
 def _with_variables(call: Call, script: str) -> list[str]:
     """Return a command that runs a shell script with the variables from `envfiles`."""
     shell = f'export APACHE_CONFDIR="$1"; shift{_READ_VARIABLES}{script}'
-    return ["/bin/sh", "-c", shell, "apache", os.path.dirname(_configuration(call)), call.text("envfiles")]
+    return ["/bin/sh", "-c", shell, "apache", os.path.dirname(configuration_file(call)), call.text("envfiles")]
 
 
-def _command(call: Call, program: str, *more: str) -> list[str]:
+def _command(call: Call, program: str, *more: str, setup: str = "") -> list[str]:
     """Return the command that runs Apache with its variables, its configuration and a fallback pid file."""
     pidfile = f"PidFile {call.state_directory}/apache-{call.instance}.pid"
-    options = ["-C", pidfile, "-DSTATUS", *split_parameter(call, "options"), "-f", _configuration(call)]
-    return [*_with_variables(call, 'exec "$@"'), program, *options, *more]
+    options = ["-C", pidfile, "-DSTATUS", *split_parameter(call, "options"), "-f", configuration_file(call)]
+    return [*_with_variables(call, f'{setup}exec "$@"'), program, *options, *more]
+
+
+def read_only_test_command(call: Call, program: str) -> list[str]:
+    """Return a command that tests the configuration without the runtime directories, which only a start creates."""
+    return _command(call, program, "-t", setup="APACHE_RUN_DIR=/run APACHE_LOCK_DIR=/run ")
 
 
 def _make_directories(call: Call) -> None:
@@ -59,7 +64,7 @@ def _make_directories(call: Call) -> None:
 
 
 def _server(call: Call) -> Server:
-    program = find_program(call, _PROGRAMS)
+    program = find_program(call, PROGRAMS)
 
     def plan() -> StartCommand:
         _check_files(call, program)
@@ -74,7 +79,7 @@ def _server(call: Call) -> Server:
 
 
 def _check_files(call: Call, program: str) -> None:
-    configuration = _configuration(call)
+    configuration = configuration_file(call)
     if not program:
         fail(Exit.NOT_INSTALLED, f"Apache is not installed at {call.text('httpd')} or any standard path")
     if not os.path.isfile(configuration):

@@ -18,14 +18,14 @@ from ocf.lib.shell_arguments import split_parameter
 from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
 
-_PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
+PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
 _PIDFILE = re.compile(r"(?:^|[;\s])pid\s+([^;]+);", re.MULTILINE)
 _COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
 _PREFIX = re.compile(r"--prefix=(\S+)")
 _STATUS_PAGE = "/nginx_status"
 
 
-def _arguments(call: Call, extra: str = "") -> list[str]:
+def arguments(call: Call, extra: str = "") -> list[str]:
     """Return nginx's command-line arguments.
 
     The directives in `extra` are merged into the user's -g option, because nginx accepts only one such option.
@@ -41,7 +41,7 @@ def _arguments(call: Call, extra: str = "") -> list[str]:
 
 def _named_pidfile(call: Call, program: str) -> str:
     """Return the pid file that the configuration or options set, or "". Raise AgentError if they are invalid."""
-    text = run([program, *_arguments(call), "-T"], "invalid nginx configuration")
+    text = run([program, *arguments(call), "-T"], "invalid nginx configuration")
     found = _PIDFILE.search(" ".join(split_parameter(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
     name = found[1].strip().strip("\"'") if found else ""
     if not name or name.startswith("/"):
@@ -51,14 +51,14 @@ def _named_pidfile(call: Call, program: str) -> str:
 
 
 def _server(call: Call) -> Server:
-    program = find_program(call, _PROGRAMS)
+    program = find_program(call, PROGRAMS)
 
     def plan() -> StartCommand:
         _check_files(call, program)
         if named := _named_pidfile(call, program):
-            return StartCommand([program, *_arguments(call)], Path(named))
+            return StartCommand([program, *arguments(call)], Path(named))
         own = call.state_directory / f"nginx-{call.instance}.pid"
-        return StartCommand([program, *_arguments(call, f"pid {own};")], own)
+        return StartCommand([program, *arguments(call, f"pid {own};")], own)
 
     return Server("nginx", program, plan, signal.SIGQUIT, "-c", ("/etc/nginx/nginx.conf",))
 

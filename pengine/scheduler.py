@@ -128,12 +128,18 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     schedule_start_retries(cluster, trial)
 
 
-def _run_stages(cluster: Cluster, *, complete: bool) -> None:
+def apply_constraints(cluster: Cluster) -> None:
+    """Run only the first stage: score the nodes by location and failures, before any resource is assigned."""
     sys.setrecursionlimit(max(sys.getrecursionlimit(), _RECURSION_MAX))
     index_history_names(cluster)
     apply_node_health(cluster)
     _unpack_constraints(cluster)
     apply_node_criteria(cluster)
+    cluster.ledger.name_nodes([node.name for node in cluster.nodes_by_index])
+
+
+def _run_stages(cluster: Cluster, *, complete: bool) -> None:
+    apply_constraints(cluster)
     choose_surplus_instances(cluster)
     add_internal_colocations(cluster)
     # Most orderings are implicit ones. If resources can be skipped as settled, create these later for the rest only.
@@ -165,7 +171,6 @@ def _run_stages(cluster: Cluster, *, complete: bool) -> None:
     apply_orderings(cluster)
     order_after_removed(cluster)
     order_promotions_after_probes(cluster)
-    cluster.ledger.name_nodes([node.name for node in cluster.nodes_by_index])
 
 
 def _note_missing_fencing(cluster: Cluster) -> None:

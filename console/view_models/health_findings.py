@@ -9,6 +9,7 @@ from msgspec import Struct
 from console.cluster_snapshot import Snapshot
 from console.view_models.capitalisation import begun
 from console.view_models.suggested_fixes import Way, remedy_view
+from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_check_results import CheckResult, check_results
 from manage.status.health_finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
 from manage.status.model import ClusterStatus
@@ -62,6 +63,8 @@ class Health(Struct, frozen=True):
     tone: str = ""
     """The display level. It equals `level`, but is busy during automatic recovery and off if information is missing."""
     checks: list[CheckResult] = []
+    failover: list[ServiceFailover] = []
+    """The failover readiness of each running service."""
 
 
 @lru_cache(maxsize=1)  # Every page header needs the result.
@@ -75,11 +78,12 @@ def health(snapshot: Snapshot) -> Health:
     troubles = [_trouble(snapshot, finding, names, waiting) for finding in snapshot.findings]
     # Within a level, findings that the user can act on come first.
     troubles.sort(key=lambda each: (LEVELS.index(each.level), bool(each.resources) and not each.ways))
-    sentence = _sentence(troubles, status) or _without_problems(troubles, snapshot)
-    level = troubles[0].level if troubles else WELL
-    return Health(
-        sentence, level, troubles, status.summary.state, _tone(troubles, status), check_results(snapshot.findings)
-    )
+    notable_codes = {each.code for each in snapshot.findings if each.is_notable}
+    notable = [each for each in troubles if each.code in notable_codes]
+    sentence = _sentence(notable, status) or _without_problems(notable, snapshot)
+    level = notable[0].level if notable else WELL
+    checks, failover = check_results(snapshot.findings), list(snapshot.failover.values())
+    return Health(sentence, level, troubles, status.summary.state, _tone(notable, status), checks, failover)
 
 
 def _without_problems(troubles: list[Trouble], snapshot: Snapshot) -> str:

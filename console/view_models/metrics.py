@@ -22,6 +22,7 @@ from crmd.messages import Disks
 from heartbeat.messages import Status
 from host.health.link_status import rings, votes_needed
 from ipc.transport.safe_decoding import from_json
+from manage.status.failover_readiness import FAILOVER_STATES
 from manage.status.fencing_attempts import failed_attempts
 from manage.status.health_check_results import RESULTS, check_results
 from manage.status.health_finding import WELL
@@ -49,6 +50,7 @@ def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
         *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
         *_services(snapshot.brief_status),
         *_health(snapshot),
+        *_failover(snapshot),
         *_fencing(status),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
@@ -230,6 +232,24 @@ def _health(snapshot: Snapshot) -> Iterator[str]:
     yield from _family(
         "health_findings", "The number of health check findings that did not pass", counts, prefix="pacekeeper_"
     )
+
+
+def _failover(snapshot: Snapshot) -> Iterator[str]:
+    services = snapshot.failover.values()
+    states = (
+        ({"service": each.service, "state": state}, str(int(state == each.state)))
+        for each in services
+        for state in FAILOVER_STATES
+    )
+    text = "Failover readiness of a running service; one sample for each state"
+    yield from _family("service_failover", text, states, prefix="pacekeeper_")
+    counts = (
+        ({"service": each.service, "state": state}, str(len(nodes)))
+        for each in services
+        for state, nodes in (("ready", each.ready), ("not-checked", each.not_checked), ("blocked", each.blocked))
+    )
+    text = "The number of a service's failover nodes in each state"
+    yield from _family("service_failover_nodes", text, counts, prefix="pacekeeper_")
 
 
 def _fencing(status: ClusterStatus) -> Iterator[str]:

@@ -9,6 +9,7 @@ from msgspec import Struct
 from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice, row_buttons
 from console.view_models.health_findings import BUSY, OFF
+from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import RISK, WELL, WRONG
 from pengine.explain.availability_types import Service, State
 
@@ -47,6 +48,8 @@ class Chips(Struct, frozen=True):
     shown: list[Chip]
     others: list[tuple[str, str, int]]
     """The level, label and count for each state of the remaining services."""
+    failover: list[ServiceFailover]
+    """The failover readiness of up to CHIPS_MAX services, the blocked ones first."""
 
 
 def chips(snapshot: Snapshot) -> Chips:
@@ -70,6 +73,6 @@ def chips(snapshot: Snapshot) -> Chips:
             service.name, *APPEARANCE[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds
         )
 
-    return Chips(
-        [chip(each) for each in shown], [(*APPEARANCE[state], others[state]) for state in APPEARANCE if others[state]]
-    )
+    counts = [(*APPEARANCE[state], others[state]) for state in APPEARANCE if others[state]]
+    failover = sorted(snapshot.failover.values(), key=lambda each: (each.state != "blocked", not each.blocked))
+    return Chips([chip(each) for each in shown], counts, failover[:CHIPS_MAX])

@@ -52,7 +52,7 @@ from manage.history.incidents import Availability
 from manage.history.timeline import Happening
 from manage.replication import replica_sync_state
 from manage.simulation import placement_explanation
-from manage.status import health_check_results
+from manage.status import failover_readiness, health_check_results
 from manage.wizards import descriptions
 from pengine.causes import incident_events
 from pengine.explain import availability_types, explanation_types
@@ -151,6 +151,8 @@ SCHEMA_NAMES: dict[str, type] = {
     "ServicePart": availability_types.ServicePart,
     "Shown": action_queue.Shown,
     "Story": timeline.Story,
+    "FailoverReason": failover_readiness.FailoverReason,
+    "ServiceFailover": failover_readiness.ServiceFailover,
     "Supposed": scenario_simulation.Supposed,
     "Supposition": injected_events.Supposition,
     "Sync": replica_sync_state.Sync,

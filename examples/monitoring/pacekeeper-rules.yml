@@ -63,6 +63,19 @@ groups:
           summary: "Service {{ $labels.service }} is down"
           description: "Run 'crm status services' for the cause."
 
+      - alert: PacekeeperFailoverBlocked
+        expr: |
+          max by (job, service) (
+            pacekeeper_service_failover{state="blocked"}
+            and on (job, instance) ha_cluster_scrape_success{collector="pacemaker"} == 1
+          ) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Service {{ $labels.service }} cannot fail over"
+          description: "Run 'crm cluster health' for the cause and advice."
+
       - alert: PacekeeperFencingFailed
         expr: |
           max by (job, node) (
@@ -91,7 +104,7 @@ groups:
       - alert: PacekeeperHealthWarning
         expr: |
           max by (job, code, node, resource) (
-            pacekeeper_health_findings{result="warn"}
+            pacekeeper_health_findings{result="warn", code!="failover.blocked"}
             and on (job, instance) ha_cluster_scrape_success{collector="pacemaker"} == 1
           ) > 0
         for: 15m
@@ -101,10 +114,11 @@ groups:
           summary: "{{ $labels.code }}{{ with $labels.resource }} for {{ . }}{{ end }}{{ with $labels.node }} on {{ . }}{{ end }}"
           description: "Run 'crm cluster health' for the cause and advice."
 
+      # The two excluded checks report permanent limits, such as files on unmounted shared storage.
       - alert: PacekeeperHealthCheckNotRun
         expr: |
           max by (job, check) (
-            pacekeeper_health_check{result="not-run"}
+            pacekeeper_health_check{result="not-run", check!~"failover|fence-targets"}
             and on (job, instance) ha_cluster_scrape_success{collector="pacemaker"} == 1
           ) == 1
         for: 1h

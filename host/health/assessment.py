@@ -7,13 +7,15 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from cib.document import Document
 from cib.values.validation_reports import Report
 from crmd.messages import Divergence
-from host.health.database_replication import about_recorded_replication
+from host.health.database_replication import about_replication
+from host.health.failover.findings import about_failover
+from host.health.failover.readiness import Observed, assess_failover
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
 from manage.configuration.monitors_check import check_monitors, unmonitored
 from manage.simulation.inactive_resources import InactiveReason
-from manage.status.background_health_results import not_run
+from manage.status.background_health_results import LiveResults, not_run
 from manage.status.health import findings
 from manage.status.health_finding import REMEMBERED_S, RISK, Finding
 from manage.status.model import ClusterStatus
@@ -21,6 +23,12 @@ from manage.status.state_owners import with_owner_advice
 from pengine.working_set.cluster_model import Cluster
 
 A_FILE = not_run("the input is a CIB file, not a running cluster")
+
+
+def results_for_file(document: Document, status: ClusterStatus) -> LiveResults:
+    """Return what a CIB file alone shows about failover readiness, in place of the checks that query the nodes."""
+    failover = assess_failover(document, status.services, Observed(), status.summary.updated)
+    return LiveResults([A_FILE, *(each for each in about_failover(failover) if each.level == RISK)], failover)
 
 
 def all_findings(
@@ -38,7 +46,7 @@ def all_findings(
     `manage.status.health.findings` for the other arguments.
     """
     if status.is_known and any(each.code == "live.not-run" for each in live):
-        live = [*live, *about_recorded_replication(status, model)]
+        live = [*live, *about_replication(status, model)]
     if (run := rolling_restart_record.read(document)) is not None:
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]

@@ -6,12 +6,16 @@ import time
 
 from msgspec.structs import replace
 
+from cib.document import Document
 from crmd.client import ClientError
 from host.health.corosync_transport import about_local_transport
 from host.health.database_replication import about_replication
+from host.health.failover.fencing import FencingReadiness
+from host.health.failover.findings import about_failover
+from host.health.failover.readiness import Observed, assess_failover
 from host.health.fence_test_findings import about_last_test
 from host.health.node_consistency import about_stalls, compare, refused_nodes
-from host.health.node_inspection import about_surroundings
+from host.health.node_inspection import inspect_nodes
 from host.health.sbd_findings import with_sbd_findings
 from host.joining.host_facts import addresses_of
 from ipc import exit_codes
@@ -19,7 +23,9 @@ from manage.actions.fence_device_checks import last_test
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.cib_backend import Backend
 from manage.common.tool_error import Failure
-from manage.status.background_health_results import NO_DC, not_run
+from manage.drill.forecast_inputs import quorum_evidence, with_readings
+from manage.status.background_health_results import NO_DC, LiveResults, not_run
+from manage.status.conditions import cluster_of
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
 from manage.status.stopped_resources import listed
@@ -31,22 +37,31 @@ class NotPrivileged(Failure):
     """The controller does not allow this user to query the nodes."""
 
 
-def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> list[Finding]:
+def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_for_root: bool = True) -> LiveResults:
     """Run the health checks that query the nodes directly.
 
     `data` is the CIB from which `status` was computed. Raises NotPrivileged or BackendError.
     """
     if not status.is_known or not backend.client().state().dc:
-        return [not_run(NO_DC)]
+        return LiveResults([not_run(NO_DC)])
     found = _about_machines(backend)
+    document = Document.from_bytes(data, "the CIB")
+    test = last_test(backend) if status.summary.fencing_enabled else None
     if status.summary.fencing_enabled:
-        found += with_sbd_findings(backend, about_last_test(backend.parsed(), last_test(backend)))
-    found += about_replication(status, data)
+        found += with_sbd_findings(backend, about_last_test(document, test))
+    evidence = with_readings(quorum_evidence(backend), document)
+    found += about_replication(status, lambda: cluster_of(document, int(time.time())), evidence.readings)
     passed = Finding.of(
         WELL, "surroundings.ok", "no conflicting systemd units, processes or addresses, and no full disks"
     )
-    found += about_surroundings(backend, found)
-    return found if any(each.check == passed.check for each in found) else [*found, passed]
+    nodes = inspect_nodes(backend, found)
+    found += nodes.findings
+    if not any(each.check == passed.check for each in found):
+        found.append(passed)
+    found += FencingReadiness(document, nodes.failover, test).findings(status.fencing, addresses_of)
+    observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, shows_output=is_for_root)
+    failover = assess_failover(document, status.services, observed, int(time.time()))
+    return LiveResults([*found, *about_failover(failover)], failover)
 
 
 def _about_machines(backend: Backend) -> list[Finding]:

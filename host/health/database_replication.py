@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 
-from cib.document import Document
+from cib.values.attribute_names import FAIL_COUNT, base_name
 from manage.common.suggested_fix import Remedy, advise
-from manage.replication.promotable_instances import DRBD, REDIS, running_instances
-from manage.replication.redis_state_collection import check_replication
-from manage.replication.replica_sync_state import Replica, Sync, judge_replicas
+from manage.replication.promotable_instances import DRBD, REDIS, Instance, running_instances
+from manage.replication.replica_sync_state import Reading, Replica, Sync, judge_replicas
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
+from manage.status.stopped_resources import listed, show_failures
 from pengine.working_set.cluster_model import Cluster
 
 _CHECKED = (REDIS, DRBD, "pgsql")
@@ -22,16 +23,44 @@ _SETTINGS = {
 }
 
 
-def about_replication(status: ClusterStatus, cib: Document | bytes) -> Iterator[Finding]:
-    """Check each replicated database that has a primary, and query the nodes where necessary."""
+def about_replication(
+    status: ClusterStatus, model: Callable[[], Cluster], readings: Iterable[Reading] = ()
+) -> Iterator[Finding]:
+    """Check each replicated database that has a primary. `readings` are the answers of the databases themselves."""
     if _has_promotable(status):
-        yield from replication_findings(check_replication(Document.of(cib, "the CIB"), is_live=True))
+        cluster = model()
+        instances = list(running_instances(cluster))
+        yield from replication_findings(judge_replicas(instances, readings))
+        yield from _without_replicas(cluster, instances)
 
 
-def about_recorded_replication(status: ClusterStatus, model: Callable[[], Cluster]) -> Iterator[Finding]:
-    """Check each replicated database that has a primary, using only the state that the CIB records."""
-    if _has_promotable(status):
-        yield from replication_findings(judge_replicas(list(running_instances(model())), ()))
+def _without_replicas(cluster: Cluster, instances: list[Instance]) -> Iterator[Finding]:
+    """Report the databases whose replicas have all failed. A node that is offline or in standby has its own finding."""
+    counts = Counter(each.resource for each in instances)
+    for primary in instances:
+        name = primary.resource
+        if counts[name] > 1 or not primary.is_promoted or primary.agent not in (*_CHECKED, *_UNCHECKED):
+            continue
+        top = next(each for each in cluster.by_id.values() if each.base_id == name).outermost()
+        parts = {each.base_id for each in cluster.by_id.values() if each.outermost() is top}
+        failed = {each.node for each in cluster.failed_operations if base_name(each.resource_id) in parts}
+        counters = {f"{FAIL_COUNT}{each}" for each in parts}
+        failed |= {
+            node
+            for node in cluster.nodes
+            if any(key.partition("#")[0] in counters and value != "0" for key, value in node.attributes.items())
+        }
+        nodes = sorted({each.name for each in failed if each.available()} - {primary.node, primary.host})
+        if nodes and len(top.instances()) > 1:
+            yield Finding.of(
+                WRONG,
+                "replication.no-replica",
+                f"{name} has no working replica, so {primary.place} has the only current copy of the data",
+                f"{name} has failed on {listed(nodes)}",
+                remedy=show_failures(top.id),
+                resources=(name,),
+                facts={"nodes": tuple(nodes)},
+            )
 
 
 def _has_promotable(status: ClusterStatus) -> bool:

@@ -11,8 +11,9 @@ from crmd.health_report import HealthRun, Problem
 from host.health.checks_on_nodes import run_live_checks
 from host.health.runner import assess, read_state
 from manage.cib_backend import Backend
+from manage.status.background_health_results import encode_failover
 from manage.status.health_check_results import RESULTS
-from manage.status.health_finding import WELL, Finding
+from manage.status.health_finding import Finding
 
 _QUOTING_FILES = frozenset({
     "machines.file-problem", "machines.reload-pending", "machines.restart-pending", "machines.no-answer",
@@ -28,9 +29,11 @@ def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
     """
     data, status = read_state(backend)
     started = int(time.time())
-    live = [published(each, started) for each in run_live_checks(backend, status, data)]
+    results = run_live_checks(backend, status, data, is_for_root=False)
+    live = [published(each, started) for each in results.findings]
     found = assess(backend, status, data, live) if with_problems else []
-    return HealthRun(msgspec.json.encode(live), tuple(problem_of(each) for each in found if each.level != WELL))
+    problems = tuple(problem_of(each) for each in found if each.is_notable)
+    return HealthRun(msgspec.json.encode(live), problems, encode_failover(results.failover))
 
 
 def published(finding: Finding, checked_at: int) -> Finding:

@@ -16,6 +16,7 @@ from contextlib import suppress
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -24,6 +25,8 @@ from cib.document import Document
 from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from host.health.cluster_directories import ALSO_REPORTED_BY_DAEMON, about_cluster_disks
+from host.health.failover.local_checks import check_local_node
+from host.health.failover.node_facts import NodeFacts
 from host.health.filesystem_checks import about_disks
 from host.health.network_managers import about_network_managers
 from host.health.next_start import CANNOT_START, about_next_start
@@ -59,6 +62,8 @@ from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.nodes import find_node, is_connecting
 
+FAILOVER_S_MAX = 12.0
+"""How long after the start of an inspection a failover check may still begin."""
 MONITORS_MAX = 8
 MONITOR_MS_MAX = 10_000
 _AZURE_NETWORK = "12:34:56:78:9a:bc"
@@ -83,9 +88,19 @@ class Observation(msgspec.Struct, frozen=True):
     """The address that the node's /etc/hosts gives for each other node."""
     own: tuple[str, ...] = ()
     """The addresses that the node has."""
+    failover: NodeFacts | None = None
+    """A part of the results of the failover checks. Released nodes send none."""
 
 
-def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Finding]:
+class Inspection(NamedTuple):
+    """The combined results of all nodes."""
+
+    findings: list[Finding]
+    failover: dict[str, NodeFacts]
+    cannot_rejoin: set[str]
+
+
+def inspect_nodes(backend: Backend, told: Sequence[Finding]) -> Inspection:
     """Run the node-level health checks on all members and all connected remote and guest nodes.
 
     Identical findings from several nodes are merged. `told` holds the problems that were already reported, which are
@@ -98,15 +113,19 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
     with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         sights = dict(zip(names, pool.map(partial(_ask, document), names), strict=True))
     merged: dict[bytes, tuple[Finding, list[str]]] = {}
+    result = Inspection([], {}, set())
     for name, seen in sights.items():
+        for part in (sight.failover for sight in seen if sight.failover is not None):
+            result.failover.setdefault(name, NodeFacts()).add(part)
         for finding in (sight.finding for sight in seen if sight.finding is not None):
+            if finding.code == CANNOT_START:
+                result.cannot_rejoin.add(name)
             checked = finding if name in members else from_machine(finding, name)
             if not _is_reported(checked, name, told):
                 merged.setdefault(msgspec.json.encode(checked), (checked, []))[1].append(name)
-    return [
-        *(_with_nodes(*each) for each in merged.values()),
-        *_wrong_hosts_entries({name: sights[name] for name in members}),
-    ]
+    result.findings.extend(_with_nodes(*each) for each in merged.values())
+    result.findings.extend(_wrong_hosts_entries({name: sights[name] for name in members}))
+    return result
 
 
 def _is_reported(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
@@ -190,6 +209,7 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
 
     Checks that may hang run last. The callback `read` returns the current CIB.
     """
+    deadline = time.monotonic() + FAILOVER_S_MAX
     document = Document.from_bytes(read(), "the CIB")
     cluster = _cluster(document)
     node = find_node(cluster, name, name)
@@ -234,6 +254,8 @@ def inspect_local_node(read: Callable[[], bytes], name: str) -> Iterator[Observa
     if not (node.is_remote_kind or bad_disks):  # reading a stalled disk would hang
         yield from map(Observation, about_next_start(directories, node.name))
     yield from map(Observation, about_local_delays(document, node.name))
+    if not bad_disks:
+        yield from (Observation(failover=each) for each in check_local_node(cluster, node, deadline))
 
 
 def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, MachineAddress]]:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from cib.document import Document
 from crmd.client import ClientError
 from heartbeat.systemd_unit import UNIT, query_unit
-from host.health.assessment import A_FILE, about_divergences, all_findings
+from host.health.assessment import about_divergences, all_findings, results_for_file
 from host.health.checks_on_nodes import NotPrivileged, run_live_checks
 from manage import controller_connection
 from manage.actions.edit_configuration import read_copy
@@ -39,14 +39,16 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
         if backend.live and not controller_connection.is_remote():
             error.details = (*error.details, *_blocking_units())
         raise
-    live = [A_FILE]
     if backend.live:
         try:
             live = run_live_checks(backend, status, data)
             expire_report(backend.client())
         except NotPrivileged:
             live = read_report(backend.client())
-    return status, assess(backend, status, data, live)
+    else:
+        live = results_for_file(Document.from_bytes(data, "the CIB"), status)
+    status.failover = list(live.failover)
+    return status, assess(backend, status, data, live.findings)
 
 
 def _blocking_units() -> list[str]:

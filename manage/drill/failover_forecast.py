@@ -31,7 +31,7 @@ from manage.drill.failover_simulation import (
     merge_partitions,
 )
 from manage.drill.forecast_inputs import Evidence, operations_in_status
-from manage.drill.quorum import TWO_NODES, Votes
+from manage.drill.quorum import TWO_NODES
 from manage.drill.recovery_time_estimates import Durations
 from manage.replication.promotable_instances import running_instances
 from manage.replication.replica_sync_state import Sync, judge_replicas
@@ -159,11 +159,9 @@ class Forecaster:
         self._cluster = cluster = self.rehearsal.cluster
         self._primitives = {each.base_id: each for each in cluster.by_id.values() if not each.children}
         self._voters = [node.name for node in cluster.nodes if not node.is_remote_kind]
-        self._votes = evidence.votes or Votes()
+        self._votes = evidence.quorum_rules(self._voters)
         self._arbiter = "" if evidence.is_arbiter_silent else evidence.arbiter
         """The name of the arbiter, or an empty string if there is none or it is not responding."""
-        if evidence.is_arbiter_silent:
-            self._votes = self._votes.without_device(self._voters)
         self.nodes = [node.name for node in cluster.nodes if node.online and not node.is_guest]
         """The online cluster and remote nodes, whose failure is simulated."""
         self.guests = [node.name for node in cluster.nodes if node.online and node.is_guest]
@@ -240,12 +238,10 @@ class Forecaster:
 
     def keeps_quorum(self, *lost: str) -> bool:
         """Return whether the remaining members have quorum without the given nodes."""
-        return self._has_quorum([name for name in self._members if name not in lost])
+        return self._evidence.keeps_quorum(self._cluster, lost)
 
     def _has_quorum(self, left: Collection[str]) -> bool:
-        if len(left) == len(self._members) or not self._cluster.quorate:
-            return self._cluster.quorate
-        return self._votes.has_quorum(left, self._members, self._voters)
+        return self.keeps_quorum(*(name for name in self._members if name not in left))
 
     def _quorum_advice(self, lost: int) -> Remedy:
         """Return advice that would let the cluster keep quorum after `lost` members fail."""

@@ -5,7 +5,7 @@ They describe the past, so they guarantee nothing about a future failover.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
@@ -36,6 +36,7 @@ from manage.replication.redis_state_collection import query_instances
 from manage.replication.replica_sync_state import Reading
 from manage.status.controller_status import fencing_views
 from manage.status.model import FencingView
+from pengine.working_set.cluster_model import Cluster
 
 
 class Evidence(Struct, frozen=True):
@@ -62,6 +63,29 @@ class Evidence(Struct, frozen=True):
     """How long Corosync may wait for its quorum device."""
     msgwait_s: int = 0
     """The longest msgwait of the SBD disks, or 0 if it is unknown."""
+
+    def quorum_rules(self, voters: Collection[str]) -> Votes:
+        """Return the quorum rules that apply now, without the votes of a quorum device that is not responding."""
+        votes = self.votes or Votes()
+        return votes.without_device(voters) if self.is_arbiter_silent else votes
+
+    def keeps_quorum(self, cluster: Cluster, lost: Collection[str]) -> bool:
+        """Return whether the cluster has quorum after the `lost` nodes fail together."""
+        voters = {node.name: node for node in cluster.nodes if not node.is_remote_kind}
+        members = [name for name, node in voters.items() if node.online]
+        left = [name for name in members if name not in lost]
+        if len(left) == len(members) or not cluster.quorate:
+            return cluster.quorate
+        return self.quorum_rules(voters).has_quorum(left, members, voters)
+
+
+def quorum_evidence(backend: Backend) -> Evidence:
+    """Collect only what `Evidence.keeps_quorum` needs from a running cluster. No other node is contacted."""
+    try:
+        found = Evidence(messaging=backend.client().messaging())
+    except ClientError:
+        return Evidence()
+    return found if names_server() else with_ha_cf(found)
 
 
 def gather(backend: Backend, *, replication: bool = True) -> Evidence:

@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import time
+import zlib
+from collections.abc import Sequence
 from contextlib import suppress
+from functools import lru_cache
+from typing import NamedTuple
 
 import msgspec
 
@@ -11,11 +15,42 @@ from crmd.client import Client, ClientError
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
+from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import UNSEEN, Finding
+from manage.status.model import ClusterStatus
 
 NO_DC = "there is no DC"
 RESTRICTED = "the check results are available only on a cluster member, to users who may read the whole configuration"
+_FAILOVER_BYTES_MAX = 64 << 20
 _WAIT_S, _POLL_S = 20.0, 0.5
+
+
+class LiveResults(NamedTuple):
+    """The results of the health checks that query the nodes."""
+
+    findings: list[Finding]
+    failover: Sequence[ServiceFailover] = ()
+
+
+def encode_failover(services: Sequence[ServiceFailover]) -> bytes:
+    """Encode `HealthReport.failover`. Clients poll it, and the node lists of many services compress well."""
+    return zlib.compress(msgspec.json.encode(services))
+
+
+@lru_cache(maxsize=1)
+def decode_failover(data: bytes) -> tuple[ServiceFailover, ...]:
+    """Decode `HealthReport.failover`. The result is empty if the DC reported none."""
+    try:
+        return tuple(from_json(zlib.decompressobj().decompress(data, _FAILOVER_BYTES_MAX), list[ServiceFailover]))
+    except (zlib.error, msgspec.MsgspecError):
+        return ()
+
+
+def still_current(results: Sequence[ServiceFailover], status: ClusterStatus) -> list[ServiceFailover]:
+    """Drop the results for services that have stopped or left their nodes since the background check."""
+    members = {each.name for each in status.nodes if each.kind == "cluster"}
+    running = {each.name: members.intersection(each.nodes) for each in status.services if each.is_served}
+    return [each for each in results if each.service in running and running[each.service].issubset(each.active)]
 
 
 def decode_report(answer: bytes) -> HealthReport:
@@ -41,18 +76,18 @@ def not_run(reason: str) -> Finding:
     return Finding.of(UNSEEN, "live.not-run", "the checks on the nodes were not run", reason)
 
 
-def read_report(client: Client) -> list[Finding]:
+def read_report(client: Client) -> LiveResults:
     """Fetch the results of the background health check from the DC. Wait briefly if the DC has none yet."""
     deadline = time.monotonic() + _WAIT_S
     try:
         while dc := client.state().dc:
             report = decode_report(client.incidents(dc, READ_HEALTH))
             if not report.is_pending or time.monotonic() > deadline:
-                return findings_in(report)
+                return LiveResults(findings_in(report), decode_failover(report.failover))
             time.sleep(_POLL_S)
     except ClientError as error:
-        return [not_run(RESTRICTED if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text)]
-    return [not_run(NO_DC)]
+        return LiveResults([not_run(RESTRICTED if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text)])
+    return LiveResults([not_run(NO_DC)])
 
 
 def expire_report(client: Client) -> None:

@@ -32,6 +32,18 @@ def by_severity(findings: Iterable[Finding]) -> list[Finding]:
     return sorted(findings, key=lambda finding: LEVELS.index(finding.level))
 
 
+def failure_summary(findings: Iterable[Finding]) -> str:
+    """Summarize the `wrong` findings. Return "" if there are none, in which case the health check succeeds."""
+    wrong = [each for each in findings if each.level == WRONG]
+    count = sum(not each.is_mending for each in wrong)
+    if not count:
+        return "some services are unavailable; the cluster is recovering them" if wrong else ""
+    verb = "needs" if count == 1 else "need"
+    if count < len(wrong):
+        return f"{count} of {len(wrong)} problems {verb} attention; the cluster is recovering from the rest"
+    return f"{count} problem{'s' * (count > 1)} {verb} attention"
+
+
 def check_results(findings: Iterable[Finding]) -> list[CheckResult]:
     """Return the most severe result of each health check.
 

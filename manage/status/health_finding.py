@@ -17,6 +17,7 @@ LEVELS = (WRONG, RISK, UNSEEN, WELL)
 """All levels, the most severe first."""
 REMEMBERED_S = 24 * 3600
 """How long a past event, such as a fencing or the crash of a daemon, is reported."""
+PARTLY_CHECKED, NEVER_RESET = "failover.partly-checked", "fence-targets.never-reset"
 
 Fact = str | int | bool | tuple[str, ...]
 
@@ -78,6 +79,14 @@ class Finding(Struct, frozen=True):
     def check(self) -> str:
         """The name of the check that produced the finding."""
         return self.code.partition(".")[0]
+
+    @property
+    def is_notable(self) -> bool:
+        """Whether quiet output and alerts include the finding.
+
+        They omit passed checks, and the limits of read-only checks, which a healthy cluster has permanently.
+        """
+        return self.level != WELL and self.code not in (PARTLY_CHECKED, NEVER_RESET)
 
     def line(self, now: int) -> str:
         """Return the finding as one line for the shell."""

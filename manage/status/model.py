@@ -8,6 +8,7 @@ from msgspec import Struct, field
 
 from ipc.status_notices import Notices
 from ipc.tolerated_failures import ToleratedFailures
+from manage.status.failover_readiness import ServiceFailover
 from manage.status.result_codes import status_text
 from pengine.explain.availability_types import Service
 from stonith.messages import FencingState
@@ -391,3 +392,5 @@ class ClusterStatus(Struct):
     """The topics of `advice`. A DC of an older version sends none."""
     services: list[Service] = field(default_factory=list)
     """The state of each service. Empty unless requested (see `manage.status.service_status`)."""
+    failover: list[ServiceFailover] = field(default_factory=list)
+    """The failover readiness of each running service. Only the health check fills it in."""

@@ -21,9 +21,7 @@ _FLAPPING_COUNT, _FLAPPING_S = 3, 120
 
 
 def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:
-    """Yield health findings for resources that are stopped, multiply active or unmanaged, or have no node to fail over
-    to.
-    """
+    """Yield health findings for resources that are stopped, multiply active or unmanaged."""
     if status.summary.maintenance_mode:
         summary, deed = "the cluster is in maintenance", label_for_enabling("maintenance-mode")
         yield Finding.of(
@@ -52,7 +50,6 @@ def about_resources(status: ClusterStatus, idle: list[StoppedResources]) -> Iter
                 facts={"reason": each.kind},
             )
     reported = {name for each in idle for name in each.names}
-    yield from _without_failover_node(status, reported)
     unmanaged: dict[str, Finding] = {}
     topics = set(status.topics.values())
     for resource in status.resources:
@@ -174,36 +171,6 @@ def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled
                 advice = advise("Remove enabled=false from its monitor", "crm configure edit", name)
             summary, cause = f"{name} is not monitored", "the cluster will not notice if it fails"
             yield Finding.of(RISK, "monitors.missing", summary, cause, remedy=advice, resources=(name,))
-
-
-def _without_failover_node(status: ClusterStatus, reported: set[str]) -> Iterator[Finding]:
-    """Yield a health finding for each active resource that cannot fail over.
-
-    This is the case if its agent or software is missing on every other node that its constraints allow.
-    """
-    if not status.summary.symmetric:
-        return
-    contained = {each.id for top in status.resources if top.kind == "bundle" for each in top.primitives()}
-    hosts = [node for node in status.nodes if node.online and node.container not in contained]
-    for resource in status.resources:
-        for primitive in resource.primitives() if resource.kind in ("primitive", "group") else ():
-            banned = {ban.node for ban in status.bans if ban.resource in (resource.id, primitive.id)}
-            online = [node.name for node in hosts if node.name not in banned]
-            others = [name for name in online if name not in {node.name for node in primitive.nodes}]
-            if not primitive.nodes or not others or primitive.id in reported:
-                continue
-            if all(name in primitive.probe_failures for name in others):
-                reasons = "; ".join(dict.fromkeys(primitive.probe_failures[name] for name in others))
-                finding = Finding.of(
-                    RISK,
-                    "resources.no-failover-node",
-                    f"{primitive.id} can run only on {primitive.nodes[0].name} and cannot fail over",
-                    f"{', '.join(others)}: {reasons}",
-                    remedy=advise("Show why the other nodes cannot run the resource", "crm explain", primitive.id),
-                    resources=(primitive.id,),
-                    facts={"nodes": tuple(others)},
-                )
-                yield replace(finding, text=f"{finding.summary}; {finding.cause}")
 
 
 def _unmanaged(resource: ResourceView) -> Finding:

@@ -36,11 +36,11 @@ def run(command: Sequence[str], wrong: str, mark: Callable[[], None] | None = No
             fail(Exit.GENERIC, f"{wrong}: timed out after {_PROGRAM_S:g} s")
     code = process.returncode
     if code:
-        fail(Exit.GENERIC, f"{wrong}: {_error_line(text) or f'exit code {code}'}")
+        fail(Exit.GENERIC, f"{wrong}: {error_line(text) or f'exit code {code}'}")
     return text
 
 
-def _error_line(text: str) -> str:
+def error_line(text: str) -> str:
     """Extract the most informative error message from a program's output.
 
     The last line is not always suitable: web servers print a summary after the error, and Apache splits an error over

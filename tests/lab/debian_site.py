@@ -19,6 +19,7 @@ from lab.namespaces.node import HANGS_S
 from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
 from lab.outage import Recording
 from tests.lab import debian_13, debian_package
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.manual import Block
 from tests.run import ROOT
 
@@ -178,6 +179,11 @@ class Site:
     def settle(self, on: str = "") -> None:
         """Wait until the cluster is idle."""
         self.do(f"crm cluster wait_for_startup {HANGS_S:.0f}", on)
+
+    def assert_ready_to_fail_over(self, on: str = "") -> dict:
+        """Assert that health reports no obstacle to a failover, and return its JSON document."""
+        self.settle(on)
+        return assert_ready_to_fail_over(self._node(on))
 
     # -- power -------------------------------------------------------------------------------------------------------
 

@@ -44,7 +44,7 @@ def survives_a_power_cut_and_a_reboot(site: Site, *names: str, device_is_slow: b
     names = names or tuple(site.names)
     site.wait_online(*names, on=names[0])
     lost = serves(site, on=names[0])
-    site.settle(lost)
+    site.assert_ready_to_fail_over(lost)
     other = next(name for name in names if name != lost)
     started = starts(site)
     site.power_cut(lost)

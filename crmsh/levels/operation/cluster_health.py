@@ -12,8 +12,9 @@ from crmsh.levels.fencing import sbd_health
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from host.health.runner import examine
 from ipc.lazy_import import on_demand
-from manage.status.health_check_results import CheckResult, check_results
-from manage.status.health_finding import WELL, WRONG, Finding
+from manage.status.failover_readiness import ServiceFailover
+from manage.status.health_check_results import CheckResult, check_results, failure_summary
+from manage.status.health_finding import Finding
 from pengine.explain.availability_types import Service
 
 if TYPE_CHECKING:
@@ -32,6 +33,8 @@ class ClusterHealth(Struct, frozen=True):
     services: list[Service]
     findings: list[Finding]
     checks: list[CheckResult]
+    failover: list[ServiceFailover]
+    """The failover readiness of each running service."""
 
 
 def health(session: ShellSession, arguments: list[str]) -> None:
@@ -47,12 +50,9 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     seen, found = examine(session.backend)
     checks = check_results(found)
     if any(word in _QUIET for word in arguments):
-        found = [each for each in found if each.level != WELL]
-    document = ClusterHealth(seen.summary.state, seen.services, found, checks)
+        found = [each for each in found if each.is_notable]
+    document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover)
     lines = (finding.line(int(time.time())) for finding in found)
     session.report(document, json_text(document) if "--json" in arguments else "\n".join(lines))
-    wrong = [each for each in found if each.level == WRONG]
-    if count := sum(not each.is_mending for each in wrong):
-        raise CommandError(f"{count} problem{'s' if count > 1 else ''} need{'' if count > 1 else 's'} attention")
-    if wrong:
-        raise CommandError("some services are unavailable; the cluster is recovering them")
+    if verdict := failure_summary(found):
+        raise CommandError(verdict)

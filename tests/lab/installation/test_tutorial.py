@@ -120,6 +120,7 @@ def test_the_web_service_fails_over_and_back_with_the_output_shown(site: Site) -
     paste(site, block("tutorial.md", "Create them in one change"))
     paste(site, block("tutorial.md", "Check that all three resources"))
     paste(site, block("tutorial.md", "Write a test page"))
+    assert [each["not_checked"] for each in site.assert_ready_to_fail_over()["failover"]] == [["node2"]]
     assert site.lab.fencings == []
 
     hold_boot = site.lab.directory / "hold-boot"

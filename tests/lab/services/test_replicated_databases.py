@@ -70,10 +70,12 @@ def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
         site.says(f"crm_attribute -l reboot -n db-status -G -q -N {OTHER[leader]}", "HS:sync", on=leader)
         site.settle(leader)
         assert "is not replicated" not in site.ask("crm cluster health", leader)
+        site.assert_ready_to_fail_over(leader)
 
     def copy_anew(name: str) -> None:
         site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])
         site.settle(OTHER[name])  # the agent writes to the directory until it is stopped
+        assert "wrong  db has no working replica" in site.ask("crm cluster health", OTHER[name])
         site.do(block("databases.md", "### Rebuilding a former primary").replacing({"node1": name}), name)
         replicates(OTHER[name])
 
@@ -141,7 +143,7 @@ def write(site: Site, client: str, value: str) -> None:
         site.wait(
             f"{name} says that it is replicated", lambda name=name: is_ready(site.ask("crm cluster health", name))
         )
-    site.settle()
+    site.assert_ready_to_fail_over()
     assert site.do(client, stdin=f"SET orders {value}\nWAIT 1 0\n").split() == ["OK", "1"]
 
 

@@ -46,6 +46,7 @@ def paste(site: Site, example: Block) -> str:
 
 def wait_for_page(site: Site, text: str) -> None:
     site.says(f"curl --silent --noproxy '*' --max-time 5 http://{VIP}/", text)
+    site.assert_ready_to_fail_over()
 
 
 @watching("resources", "constraints", "failures", "crm")
@@ -78,6 +79,7 @@ def test_a_custom_agent_and_the_classic_files(site: Site) -> None:
     paste(site, block("writing-agents.md", "Install the agent under"))
     paste(site, block("writing-agents.md", "Create the resource as unmanaged"))
     assert site.do("readlink /etc/cron.d/jobs", site.wait_running("jobs")) == "/srv/db/jobs\n"
+    site.assert_ready_to_fail_over()
 
     site.do("echo ping 192.0.2.254 >>/etc/ha.d/ha.cf")
     paste(site, block("files.md", "After you edit ha.cf"))
@@ -112,6 +114,7 @@ def test_editing_the_xml_of_a_running_and_a_stopped_cluster(site: Site) -> None:
 def test_virtual_ip_recipe(site: Site) -> None:
     paste(site, block("web-server.md", "Choose an unused"))
     assert site[site.wait_running("vip")].has_address(VIP)
+    site.assert_ready_to_fail_over()
 
 
 @watching("web-server")

@@ -91,6 +91,7 @@ def survives(site: Site, resource: str, serves: Callable[[], bool], unit: str = 
         return node
 
     first = served()
+    site.assert_ready_to_fail_over(first)
     site.power_cut(first)
     second = next(name for name in site.names if name != first)
     site.wait(f"{first} is reset", lambda: site[first].is_on)
@@ -101,6 +102,7 @@ def survives(site: Site, resource: str, serves: Callable[[], bool], unit: str = 
     site.wait("the client is served meanwhile", serves)
     site.boot(now)
     now = served()
+    site.assert_ready_to_fail_over(now)
     assert len(site.lab.fencings) == 1
     for idle in set(site.names) - {now} if unit else ():
         assert site.ask(f"systemctl is-active {unit}", idle).strip() == "inactive"

@@ -14,10 +14,11 @@ from cib.document import Document
 from crmd.client import ClientError
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.remote_messages import Inspected
-from host.health.database_replication import about_recorded_replication, about_replication, replication_findings
+from host.health.database_replication import about_replication, replication_findings
 from lab.single_node import wait_for
 from manage.replication.promotable_instances import Instance
 from manage.replication.redis import RedisState
+from manage.replication.redis_state_collection import query_instances
 from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
 from manage.status.conditions import cluster_of
 from manage.status.reader import read_status
@@ -53,7 +54,7 @@ def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: st
 
 def said(data: bytes, *, is_live: bool = True) -> list[tuple[str, str]]:
     status, model = read_status(data), lambda: cluster_of(Document.from_bytes(data), 1_800_000_000)
-    found = about_replication(status, data) if is_live else about_recorded_replication(status, model)
+    found = about_replication(status, model, query_instances(Document.of(data, "the CIB")) if is_live else ())
     return [(each.level, each.cause) for each in found]
 
 

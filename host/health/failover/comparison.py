@@ -1,0 +1,93 @@
+"""Compares what a passive node reports about a resource with what the active node reports. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Unmet
+from lrmd.execution_outcome import printable
+from manage.common.suggested_fix import advise
+from manage.status.failover_readiness import Effect, FailoverReason
+
+REMEDIES = {
+    "agent": advise("Install the agent on that node"),
+    "program": advise("Install the program on that node"),
+    "unit": advise("Install, unmask or correct the unit on that node"),
+    "device": advise("Check that node's connection to the storage"),
+    "interface": advise("Check that node's network configuration and cables"),
+    "file": advise("Copy the file from the active node"),
+    "configuration": advise("Correct the configuration on that node"),
+    "certificate": advise("Copy the certificate and its key from the active node"),
+    "permission": advise("Give the file the same owner and mode as on the active node"),
+    "user": advise("Give the user the same UID on all nodes"),
+    "port": advise("Stop that program, or move it to another port"),
+    "secret": advise("Copy the secret from a node that has it", "cibsecret sync"),
+}
+"""The advice for each kind of problem that only the node inspection finds."""
+_NO_RESULT = FailoverReason("not-checked", "inspection", "the node did not report, or runs an older version")
+_UNFINISHED = FailoverReason("not-checked", "inspection", "the node's checks did not reach every resource")
+
+
+class NodeComparison:
+    """Evaluates the facts of all nodes. With `shows_output`, reasons include the error messages of programs."""
+
+    def __init__(self, facts: Mapping[str, NodeFacts], *, shows_output: bool) -> None:
+        self._facts, self._shows_output = facts, shows_output
+
+    def reasons(
+        self, resource: str, active: str, node: str, *, is_running: bool, shares_files: bool
+    ) -> Iterator[FailoverReason]:
+        """Yield the reasons against starting a primitive on `node`.
+
+        If an instance `is_running` there, a takeover needs no start, so problems are only warnings.
+        """
+        here = self._of(resource, node)
+        if here is None and not is_running:
+            yield _UNFINISHED if node in self._facts else _NO_RESULT
+        if here is None:
+            return
+        unmet = list(here.unmet)
+        if (reference := self._of(resource, active)) is not None:
+            disproved = {(each.kind, each.subject) for each in reference.unmet}
+            unmet = [
+                one for one in unmet if one.certainty != "if-different" or (one.kind, one.subject) not in disproved
+            ]
+            unmet += _other_uids(here, reference, active) if shares_files else ()
+            unmet += () if is_running else _occupied_ports(reference, self._facts[node])
+        elif not is_running:
+            yield FailoverReason("not-checked", "inspection", f"{active} reported nothing to compare with")
+        for each in unmet:
+            is_known = each.certainty == "certain" or (each.certainty == "if-different" and reference is not None)
+            if is_known or not is_running:
+                yield self._reason(resource, each, "warns" if is_running else "blocks" if is_known else "not-checked")
+
+    def _of(self, resource: str, node: str) -> ResourceFacts | None:
+        return self._facts[node].resources.get(resource) if node in self._facts else None
+
+    def _reason(self, resource: str, unmet: Unmet, effect: Effect) -> FailoverReason:
+        text = f"{unmet.text} ({unmet.output})" if unmet.output and self._shows_output else unmet.text
+        remedy = None if effect == "not-checked" else REMEDIES.get(unmet.kind)
+        return FailoverReason(effect, printable(unmet.kind), printable(text), resource, remedy)
+
+
+def _other_uids(here: ResourceFacts, reference: ResourceFacts, active: str) -> Iterator[Unmet]:
+    for user, uid in here.uids.items():
+        if (expected := reference.uids.get(user, uid)) != uid:
+            yield Unmet("user", user, f"the user {user} has UID {uid}, but {active} writes shared files as {expected}")
+
+
+def _occupied_ports(reference: ResourceFacts, node: NodeFacts) -> Iterator[Unmet]:
+    for other in (other for own in reference.listeners for other in node.listeners if _collide(own, other)):
+        if owner := next((name for name, each in node.resources.items() if other in each.listeners), ""):
+            yield Unmet("port", "", f"{owner} uses port {other.port}, unless the failover stops it", "not-checked")
+        else:
+            yield Unmet("port", "", f"{other.program} already listens on port {other.port}")
+
+
+def _collide(one: Listener, other: Listener) -> bool:
+    """Return whether two sockets cannot both be bound. The address `*` covers IPv4 and IPv6."""
+    if one.port != other.port:
+        return False
+    addresses = {one.address, other.address}
+    is_one_family = (":" in one.address) == (":" in other.address)
+    return len(addresses) == 1 or "*" in addresses or (is_one_family and not addresses.isdisjoint(("0.0.0.0", "::")))

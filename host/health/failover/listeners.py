@@ -1,0 +1,52 @@
+"""Lists this node's listening TCP sockets, and finds the resources that they belong to."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+
+from host.health.failover.node_facts import Listener
+from host.health.failover.requirements import PROGRAM_S
+from ocf.lib import process_search
+from ocf.lib.run_program import SYSTEM_PATH
+
+_PROCESS = re.compile(r'\("(.*?)",pid=(\d+)')
+_LISTENERS_MAX = 1000
+
+
+class Listeners:
+    """The listening sockets at one time."""
+
+    def __init__(self) -> None:
+        self.all: list[Listener] = []
+        self.is_known = False
+        self._by_trait: dict[str | int, list[Listener]] = {}
+        with suppress(OSError, ValueError, IndexError, subprocess.SubprocessError):
+            # Unlike /proc/net/tcp, ss skips the established connections in the kernel.
+            output = subprocess.check_output(["ss", "-Hltnp"], env={"PATH": SYSTEM_PATH}, timeout=PROGRAM_S)
+            lines = output.decode(errors="replace").splitlines()
+            for line in lines[:_LISTENERS_MAX]:
+                self._add(line)
+            self.is_known = len(lines) <= _LISTENERS_MAX
+
+    def _add(self, line: str) -> None:
+        address, _, port = line.split()[3].rpartition(":")
+        processes = _PROCESS.findall(line)
+        program = processes[-1][0] if processes else "another program"
+        self.all.append(listener := Listener(address.partition("%")[0].strip("[]"), int(port), program))
+        for trait in {trait for _, pid in processes for trait in _traits(int(pid))}:
+            self._by_trait.setdefault(trait, []).append(listener)
+
+    def of(self, *traits: str | int) -> list[Listener]:
+        """Return the sockets of the processes that have one of these units, arguments, variables or agent marks."""
+        return list(dict.fromkeys(each for trait in traits if trait for each in self._by_trait.get(trait, ())))
+
+
+def _traits(pid: int) -> list[str | int]:
+    with suppress(OSError):
+        if process := process_search.entry(pid):
+            groups = re.split(r"[/\n]", Path(f"/proc/{pid}/cgroup").read_text(encoding="utf-8", errors="replace"))
+            return [process.owner, *groups, *" ".join(process.arguments()).split(), *process.environment()]
+    return []

@@ -1,0 +1,253 @@
+"""Runs the read-only failover checks on this node.
+
+No agent is run, because even `validate-all` may create files. The active node runs the checks too, as a reference.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import cached_property, partial
+from ipaddress import ip_address, ip_network
+
+from msgspec.structs import replace
+
+from host.health.failover import servers
+from host.health.failover.dependencies import StartOrder, primitives_of
+from host.health.failover.fencing import IPMI_AGENTS
+from host.health.failover.listeners import Listeners
+from host.health.failover.node_facts import NodeFacts, ResourceFacts
+from host.health.failover.requirements import PROGRAM_S, Requirements
+from host.health.failover.units import Unit, check_unit, read_units
+from ipc.access.secret_files import MARK, NoSecret, read_secret
+from ipc.access.secret_masking import MASK
+from ipc.files.node_directories import NodeDirectories
+from lrmd.classes.agent_class import AgentNotFound, Launch
+from lrmd.execution_outcome import printable
+from lrmd.messages import Operation
+from manage.agents.agent_process import finder
+from manage.agents.manual_operations import operation_on
+from manage.configuration.systemd_units_check import units_of
+from ocf import apache, nginx
+from ocf.agent import AgentError, Call
+from ocf.lib import process_search
+from ocf.lib.block_devices import path_of, tag_of
+from ocf.lib.netlink import Kernel
+from ocf.lib.run_program import SYSTEM_PATH
+from pengine.constants import CLONE, STOPPED
+from pengine.explain.service_availability import ADDRESSES
+from pengine.working_set.cluster_model import Cluster, Node, Resource
+
+_REPORT_S = 0.2
+"""How often results are sent, so that few are lost if a later check hangs."""
+_TEXT_MAX = 300
+_PROGRAMS = ("binfile", "binary", "bin", "client_bin", "client_binary", "pgctl", "psql")
+_FILES = ("config", "configfile", "conffile", "config_file", "datadir", "pgdata", "workdir")
+"""These and `_PROGRAMS` are the conventional parameter names of OCF agents."""
+_DEFAULTS = {
+    "pgsql": {
+        "pgctl": "/usr/bin/pg_ctl",
+        "psql": "/usr/bin/psql",
+        "pgdata": "/var/lib/pgsql/data",
+        "pgdba": "postgres",
+    },
+    "redis": {"bin": "/usr/bin/redis-server", "client_bin": "/usr/bin/redis-cli", "user": "redis"},
+    "mysql": {"binary": "mysqld_safe", "user": "mysql"},
+}
+_FENCE_TOOLS = dict.fromkeys(IPMI_AGENTS, "ipmitool") | {
+    "fence_virsh": "ssh", "fence_apc_snmp": "snmpset", "fence_scsi": "sg_persist", "fence_sbd": "sbd",
+}  # fmt: skip
+_PROVIDES = {
+    **dict.fromkeys((*ADDRESSES, "Filesystem", "apache", "nginx", "pgsql", "mysql", "redis", "Dummy", "portblock"), ""),
+    **dict.fromkeys(("LVM", "LVM-activate", "drbd", "iscsi", "Raid1", "mdraid", "crypt", "lvmlockd"), "device"),
+    **dict.fromkeys(("vmac", "iface-vlan", "iface-bridge"), "interface"),
+}
+"""What each agent creates for later resources, apart from mounts. Any other agent may create anything."""
+_BMC_DEVICES = ("/dev/ipmi0", "/dev/ipmi/0", "/dev/ipmidev/0")
+
+
+def check_local_node(cluster: Cluster, node: Node, deadline: float) -> Iterator[NodeFacts]:
+    """Yield this node's results in parts. No check begins after `deadline`, which is a monotonic time."""
+    every = (each for top in cluster.resources for each in primitives_of(top))
+    wanted = [each for each in every if each.settings.target_role != STOPPED and not (each.removed or each.not_run)]
+    with Kernel() as kernel:
+        checks = _LocalChecks(cluster, node, wanted, kernel)
+        part, sent_at = NodeFacts(listeners=checks.listeners.all), time.monotonic()
+        for primitive in sorted(wanted, key=lambda each: not each.is_fence_device):
+            if time.monotonic() > deadline:
+                break
+            part.resources[primitive.base_id] = checks.check(primitive)
+            if time.monotonic() - sent_at > _REPORT_S:
+                yield part
+                part, sent_at = NodeFacts(), time.monotonic()
+    yield part
+    if any(each.type in IPMI_AGENTS for each in wanted) and time.monotonic() < deadline:
+        yield NodeFacts(bmc_address=_bmc_address())
+
+
+def _bmc_address() -> str:
+    """Ask this machine's BMC for its IPv4 address through the kernel's driver. Return "" if that is impossible."""
+    with suppress(OSError, subprocess.SubprocessError):
+        if any(map(os.path.exists, _BMC_DEVICES)):
+            command, environment = ["ipmitool", "-I", "open", "lan", "print"], {"PATH": SYSTEM_PATH}
+            done = subprocess.run(command, env=environment, capture_output=True, timeout=PROGRAM_S, check=False)
+            if found := re.search(rb"^IP Address\s*: ([1-9][\d.]+)", done.stdout, re.MULTILINE):
+                return found[1].decode()
+    return ""
+
+
+class _LocalChecks:
+    def __init__(self, cluster: Cluster, node: Node, primitives: Sequence[Resource], kernel: Kernel) -> None:
+        self._node, self._kernel, self._order = node, kernel, StartOrder(cluster)
+        self._starts = {each: operation_on(cluster, each, "start", node) for each in primitives}
+        self._running = {each.base_id for each in node.running}
+        self._mount_points = {
+            resolve(start.parameters["directory"]): each.base_id
+            for each, start in self._starts.items()
+            if each.type == "Filesystem" and start.parameters.get("directory")
+            if not (each.top().kind == CLONE and each.base_id in self._running)
+            for resolve in (os.path.normpath, os.path.realpath)
+        }
+        self.listeners = Listeners()
+
+    @cached_property
+    def _units(self) -> dict[str, Unit]:
+        agents = (each for each in self._starts if each.standard not in ("ocf", "stonith"))
+        return read_units(sorted({unit for each in agents for unit in units_of(each.standard, each.type)}))
+
+    @cached_property
+    def _permanent_addresses(self) -> set[str]:
+        virtual = {_virtual_ip(start.parameters) for each, start in self._starts.items() if each.type in ADDRESSES}
+        return set(self._kernel.own_addresses()) - virtual
+
+    def _provider(self, primitive: Resource, kind: str) -> str:
+        return next(
+            (each.base_id for each in self._order.before(primitive) if _PROVIDES.get(each.type, kind) == kind), ""
+        )
+
+    def check(self, primitive: Resource) -> ResourceFacts:
+        needs = Requirements(self._mount_points, partial(self._provider, primitive))
+        try:
+            self._check(needs, primitive, self._without_secrets(needs, self._starts[primitive]))
+        except AgentNotFound as error:
+            needs.report("agent", primitive.type, f"the agent is unusable ({error})")
+        except subprocess.TimeoutExpired:
+            needs.report("inspection", "", f"a check did not finish within {PROGRAM_S:g} s", "not-checked")
+        except (OSError, ValueError, AgentError, subprocess.SubprocessError) as error:
+            needs.report("inspection", "", "a check could not be run", "not-checked", str(error))
+        unmet = [
+            replace(each, subject=_short(each.subject), text=_short(each.text), output=_short(each.output))
+            for each in needs.facts.unmet
+        ]
+        return replace(needs.facts, unmet=unmet)
+
+    def _without_secrets(self, needs: Requirements, start: Operation) -> Operation:
+        """Check that the secrets are available, and remove them so that no result can quote one."""
+        for name, value in start.parameters.items():
+            # A remote node receives its secrets with each operation.
+            if value == MARK and not self._node.is_remote_kind:
+                try:
+                    read_secret(NodeDirectories.from_environment(), start.resource, name)
+                except NoSecret:
+                    needs.report("secret", name, f"the secret {name} is missing or unreadable")
+        return replace(
+            start, parameters={key: each for key, each in start.parameters.items() if each not in (MARK, MASK)}
+        )
+
+    def _check(self, needs: Requirements, primitive: Resource, start: Operation) -> None:
+        launch, kind, given = finder().prepare(start), primitive.type, start.parameters
+        if not isinstance(launch, Launch):
+            return
+        if primitive.is_fence_device:
+            if tool := _FENCE_TOOLS.get(kind):
+                needs.program(given.get(f"{tool}_path") or tool)
+        elif kind in ADDRESSES and primitive.standard == "ocf":
+            self._check_address(needs, given)
+        elif kind == "Filesystem":
+            _check_device(needs, given.get("device", ""))
+        elif kind in ("podman", "docker") and primitive.standard == "ocf":
+            if needs.program(kind):
+                needs.report("image", "", "the container image and its contents are not inspected", "not-checked")
+        else:
+            self._check_service(needs, primitive, launch, _DEFAULTS.get(kind, {}) | given)
+
+    def _check_service(
+        self, needs: Requirements, primitive: Resource, launch: Launch, given: Mapping[str, str]
+    ) -> None:
+        is_running = primitive.base_id in self._running
+        is_passive = not is_running or primitive.top().kind == CLONE
+        traits: list[str | int] = [f"OCF_RESOURCE_INSTANCE={primitive.base_id}"]
+        if launch.standard == "systemd":
+            name = units_of(primitive.standard, primitive.type)[0]
+            check_unit(needs, name, self._units.get(name), is_passive=is_passive)
+            traits += self._units.get(name, {}).get("Id", ())
+        elif primitive.standard == "ocf":
+            _check_ocf_service(needs, primitive.type, launch, given, is_passive=is_passive)
+            traits.append(process_search.owner_id(Call({}, launch.environment), primitive.type))
+            traits += (given.get(name, "") for name in ("pgdata", "configfile"))
+        if is_running:
+            needs.facts.listeners = self.listeners.of(*traits)
+        elif not self.listeners.is_known:
+            needs.report("port", "", "ss could not list all listening ports", "not-checked")
+
+    def _check_address(self, needs: Requirements, given: Mapping[str, str]) -> None:
+        ip = _virtual_ip(given)
+        name = given.get("nic", "").partition(":")[0] or given.get("ip", "").partition("%")[2]
+        if given.get("network_namespace"):
+            needs.report("interface", ip, f"{ip} belongs to another network namespace", "not-checked")
+            return
+        if not name and not ip_address(ip).is_loopback:
+            route = self._kernel.route_to(ip)
+            subnet = ip_network((ip, route.subnet_prefix), strict=False) if route and route.subnet_prefix else ()
+            if not any(ip_address(each) in subnet for each in self._permanent_addresses):
+                text = f"no interface is in the subnet of {ip}"
+                needs.missing("interface", f"the subnet of {ip}", text, "if-different" if route else "certain")
+            name = route.interface if route else ""
+        if not name:
+            return
+        if (interface := self._kernel.interface(name)) is None:
+            needs.missing("interface", name, f"the interface {name} does not exist")
+        elif not (interface.up and interface.has_link):
+            needs.missing("interface", name, f"the interface {name} is down", "if-different")
+
+
+def _short(text: str) -> str:
+    return printable(text[:_TEXT_MAX])
+
+
+def _virtual_ip(given: Mapping[str, str]) -> str:
+    return given.get("ip", given.get("ipv6addr", "")).partition("%")[0]
+
+
+def _check_device(needs: Requirements, device: str) -> None:
+    if tag_of(device) or device.startswith("/dev/"):
+        if not os.path.exists(path_of(device, search=True) or ""):
+            needs.missing("device", device, f"the device {device} does not exist")
+    elif device.startswith("/") and not device.startswith("//"):
+        needs.file(device)
+    elif "/" in device or ":" in device:
+        needs.report("device", device, f"access to {device} can be tested only by mounting it", "not-checked")
+
+
+def _check_ocf_service(
+    needs: Requirements, kind: str, launch: Launch, given: Mapping[str, str], *, is_passive: bool
+) -> None:
+    for agent, check in ((nginx.AGENT, servers.check_nginx_agent), (apache.AGENT, servers.check_apache)):
+        if kind == agent.name:
+            check(
+                needs, Call({each.name: each for each in agent.parameters}, launch.environment), is_passive=is_passive
+            )
+            return
+    user = needs.user(given.get("pgdba") or given.get("user", ""), "if-different")
+    for program in filter(None, map(given.get, _PROGRAMS)):
+        needs.program(program, "if-different")
+    if kind == "pgsql":
+        needs.file(data := given["pgdata"], reader=user)
+        servers.check_postgresql(needs, given.get("config") or f"{data}/postgresql.conf", data, user)
+        return
+    for path in filter(None, map(given.get, _FILES)):
+        needs.file(path, "if-different", user)

@@ -1,0 +1,53 @@
+"""The results of a node's read-only failover checks, which it sends as part of its health inspection."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+Certainty = Literal["certain", "if-different", "not-checked"]
+
+
+class Unmet(Struct, frozen=True, omit_defaults=True):
+    """A requirement of a resource that this node does not meet, or that could not be checked."""
+
+    kind: str
+    subject: str
+    """The file, user or other object that is required."""
+    text: str
+    certainty: Certainty = "certain"
+    """With `if-different`, the requirement is a guess. The active node disproves it if it does not meet it either."""
+    output: str = ""
+    """A program's error message. It may quote a protected file, so only root sees it."""
+
+
+class Listener(Struct, frozen=True):
+    """A listening TCP socket."""
+
+    address: str
+    port: int
+    program: str
+
+
+class ResourceFacts(Struct, omit_defaults=True):
+    """The results for one primitive. All fields are empty if there is nothing to report or compare."""
+
+    unmet: list[Unmet] = []
+    uids: dict[str, int] = {}
+    listeners: list[Listener] = []
+    """The resource's sockets, if it runs on this node."""
+
+
+class NodeFacts(Struct, omit_defaults=True):
+    """The results of one node, or a part of them."""
+
+    resources: dict[str, ResourceFacts] = {}
+    """By primitive ID without an instance number. A primitive that is missing here was not checked."""
+    listeners: list[Listener] = []
+    bmc_address: str = ""
+
+    def add(self, part: NodeFacts) -> None:
+        self.resources |= part.resources
+        self.listeners += part.listeners
+        self.bmc_address = self.bmc_address or part.bmc_address

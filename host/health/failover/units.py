@@ -1,0 +1,95 @@
+"""Checks that systemd could start a unit on this node."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+from string import Template
+
+from host.health.failover import servers
+from host.health.failover.requirements import PROGRAM_S, Requirements
+from ocf import apache
+from ocf.agent import Call
+
+Unit = dict[str, list[str]]
+"""The non-empty values of each property that `systemctl show` prints."""
+
+_PROPERTIES = (
+    "Id,LoadState,ExecStartPre,ExecStart,Environment,EnvironmentFiles,User,DynamicUser,RootDirectory,RootImage,"
+    "BindPaths,BindReadOnlyPaths"
+)
+_COMMAND = re.compile(r"\{ path=(.*?) ; argv\[\]=(.*?) ; ignore_errors=(yes|no)")
+_ASSIGNMENT = re.compile(r"^(\w+)=[\"']?(.*?)[\"']?\s*$", re.MULTILINE)
+_LOAD_ERRORS = {"not-found": "does not exist", "masked": "is masked"}
+
+
+def read_units(names: Sequence[str]) -> dict[str, Unit]:
+    """Query systemd once for all units. The result is empty if the query fails."""
+    command = ["systemctl", "show", f"--property={_PROPERTIES}", "--", *names]
+    units: dict[str, Unit] = {}
+    with suppress(OSError, ValueError, subprocess.SubprocessError):
+        output = subprocess.run(command, capture_output=True, timeout=PROGRAM_S, check=True).stdout
+        for name, block in zip(names, os.fsdecode(output).split("\n\n"), strict=True):
+            for key, _, value in (line.partition("=") for line in block.splitlines()):
+                if value:
+                    units.setdefault(name, {}).setdefault(key, []).append(value)
+        return units
+    return {}
+
+
+def check_unit(needs: Requirements, name: str, unit: Unit | None, *, is_passive: bool) -> None:
+    """Check a unit's state, user, environment files and programs, and the configuration of a known server."""
+    if unit is None:
+        needs.report("unit", name, f"systemd did not describe {name}", "not-checked")
+    elif (state := unit["LoadState"][0]) != "loaded":
+        needs.report("unit", name, f"the unit {name} {_LOAD_ERRORS.get(state, f'cannot be loaded ({state})')}")
+    elif any(key.startswith(("Root", "Bind")) for key in unit):
+        needs.report("unit", name, f"{name} has its own view of the filesystem", "not-checked")
+    else:
+        _check_commands(needs, unit, is_passive=is_passive)
+        if debian := re.fullmatch(r"postgresql@([\d.]+)-(.+)\.service", name):
+            needs.program(f"/usr/lib/postgresql/{debian[1]}/bin/postgres")
+            configuration = f"/etc/postgresql/{debian[1]}/{debian[2]}/postgresql.conf"
+            servers.check_postgresql(needs, configuration, "", needs.user("postgres"))
+
+
+def _check_commands(needs: Requirements, unit: Unit, *, is_passive: bool) -> None:
+    user = None if unit.get("DynamicUser") == ["yes"] else needs.user(unit.get("User", [""])[0])
+    environment = _environment(needs, unit)
+    for program, _, is_optional in _COMMAND.findall("\n".join(unit.get("ExecStartPre", ()))):
+        if is_optional == "no":
+            needs.program(program)
+    for program, line, is_optional in _COMMAND.findall("\n".join(unit.get("ExecStart", ()))):
+        if not needs.program(program, "certain" if is_optional == "no" else "if-different"):
+            continue
+        # systemctl does not quote the arguments, so only single words are reliable.
+        words = Template(line).safe_substitute(environment).split()[1:]
+        server = os.path.basename(program)
+        if server == "nginx":
+            options = (
+                word for key in ("-c", "-p") for each in servers.option_values(words, key) for word in (key, each)
+            )
+            servers.check_nginx(needs, [program, *options], is_passive=is_passive)
+        elif server == "haproxy":
+            servers.check_haproxy(needs, [program, *words], environment, is_passive=is_passive)
+        elif server == "apachectl" and "APACHE_CONFDIR" not in environment:
+            defaults = Call({each.name: each for each in apache.AGENT.parameters}, {})
+            servers.check_apache(needs, defaults, is_passive=is_passive)
+        else:
+            for path in (word.rpartition("=")[2] for word in words):
+                if path.startswith("/etc/"):
+                    needs.file(path, "if-different", user)
+
+
+def _environment(needs: Requirements, unit: Unit) -> dict[str, str]:
+    assignments = [word for line in unit.get("Environment", ()) for word in shlex.split(line)]
+    for line in unit.get("EnvironmentFiles", ()):
+        path, _, flag = line.rpartition(" ")
+        if flag == "(ignore_errors=no)" and "*" not in path:
+            needs.file(path)
+        assignments.append(needs.read(path))
+    return dict(_ASSIGNMENT.findall("\n".join(assignments)))
