@@ -22,6 +22,9 @@ from manage.common.suggested_fix import Remedy
 from manage.common.tool_error import Failure
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
+from manage.drill.failover_forecast import Forecaster, promotion_risk
+from manage.drill.forecast_inputs import Evidence, with_ha_cf
+from manage.replication.replica_sync_state import Sync
 from manage.simulation.inactive_resources import explain_inactive
 from manage.simulation.placement_explanation import remedies_for
 from manage.simulation.transition_steps import PlannedStep, planned_steps
@@ -215,6 +218,22 @@ class Snapshot:
         if self.reading.part is not None or (self.contact is not None and self.contact.is_lost):
             return {}
         return {each.service: each for each in still_current(self._checked.failover, self.brief_status)}
+
+    @cached_property
+    def evidence(self) -> Evidence:
+        """Return the quorum rules of a running cluster, as input for predicting the loss of a node."""
+        messaging = self.contact.messaging if self.contact is not None else None
+        return with_ha_cf(Evidence(messaging=messaging)) if messaging is not None else Evidence()
+
+    def stale_promotions(self, lost: Collection[str]) -> list[str]:
+        """Describe the instances that the loss of nodes would promote although they are known to lack data."""
+        resources = (each for top in self.brief_status.resources for each in top.primitives())
+        if not (lost and self.is_whole and any(each.promotable for each in resources)):
+            return []
+        forecaster = Forecaster(self.reading.document, self.evidence, self.at)
+        fates = forecaster.predict_node_loss(*(each for each in forecaster.nodes if each in lost)).fates
+        risky = ((fate, each) for fate in fates for each in fate.arrivals if not each.is_in_step)
+        return [promotion_risk(fate, each)[0] for fate, each in risky if each.sync is not Sync.UNKNOWN]
 
     def _model(self) -> Cluster:
         """Return a model with the recorded state of the resources, reusing one if possible."""

@@ -12,6 +12,7 @@ from cib.schema import validate
 from crmd.client import Client
 from ipc import exit_codes
 from manage.cib_backend import Backend, BackendError
+from manage.drill.forecast_inputs import Evidence
 
 
 class MemoryBackend(Backend):
@@ -22,6 +23,8 @@ class MemoryBackend(Backend):
 
     def __init__(self, document: Document) -> None:
         self.document = document.copy()
+        self.evidence = Evidence()
+        """The quorum rules with which the loss of a node is simulated."""
         self.writes: list[Write] = []
         """The changes of the configuration so far, for the controller to check."""
 

@@ -74,7 +74,7 @@ def _rehearse_fence(trial: MemoryBackend, order: Order, tell: ProgressCallback) 
         _mark_offline(trial, order.name)
         return
     status = StatusCopy(trial.name, trial.read())
-    status.lose(order.name)
+    status.lose(order.name, trial.evidence.keeps_quorum)
     trial.put(Document.from_bytes(status.document))
 
 

@@ -11,7 +11,7 @@ from ipc import exit_codes
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
-from manage.simulation.editable_status import StatusCopy
+from manage.simulation.editable_status import QuorumRule, StatusCopy
 from manage.simulation.injected_events import (
     ACTIVATING,
     GRANTING,
@@ -86,7 +86,7 @@ def parse(words: str) -> Supposition:
     raise Failure(exit_codes.USAGE, f"'{words}' is not a valid step: {expected}")
 
 
-def inject_event(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
+def inject_event(status: StatusCopy, copy: WorkingCopy, step: Supposition, keeps_quorum: QuorumRule) -> None:
     """Inject an event into `status`, using the configuration `copy`. Raise Failure if the event is invalid."""
     asked = Injections()
     match step.kind:
@@ -94,7 +94,7 @@ def inject_event(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> No
             _check("node", step.name, copy.all_node_names())
             action = NODES[_one_of("a node", step.becomes, NODES)]
             if not action:
-                status.lose(step.name)
+                status.lose(step.name, keeps_quorum)
                 return
             asked.nodes.append(NodeModified(action, step.name))
         case "quorum":

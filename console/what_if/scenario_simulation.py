@@ -17,9 +17,7 @@ from manage.simulation.placement_explanation import text_lines
 from manage.simulation.unfenceable_nodes import out_of_reach
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, ResourceView
-
-ROUNDS_MAX = 10
-"""The maximum number of transitions to simulate."""
+from pengine.gc_pause import paused_gc
 
 
 class BeforeAfter(Struct, frozen=True):
@@ -68,13 +66,15 @@ def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain:
     now, reading = snapshot.brief_status, snapshot.reading
     copy = StatusCopy(reading.name, reading.document.to_bytes())
     for step in steps:
-        inject_event(copy, snapshot.copy, step)
-    deeds = _run_transitions(copy) if steps else []
+        inject_event(copy, snapshot.copy, step, snapshot.evidence.keeps_quorum)
+    with paused_gc():
+        deeds = _run_transitions(copy) if steps else []
     after = Snapshot(replace(reading, document=Document.from_bytes(copy.document), live=None, state=None))
     then = after.brief_status
     resources = tuple(_resources(now, then))
     missing = [each.name for each in resources if each.is_missing]
-    waits = _unfenced(snapshot, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
+    lost = [step.name for step in steps if step.kind == "node" and step.becomes == LOST]
+    waits = _unfenced(snapshot, lost)
     disturbed = _disturbed(now, then, steps, missing)
     against = (
         *(f"{name} would be down" for name in missing),
@@ -91,6 +91,7 @@ def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain:
             else []
         ),
         *_quorum(now, then),
+        *snapshot.stale_promotions(lost),
     )
     level = WRONG if missing else RISK if against else WELL
     sentence = _sentence(steps, missing, waits, disturbed, moved=_moves_a_service(now, resources))
@@ -110,11 +111,10 @@ def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain:
 
 def _run_transitions(copy: StatusCopy) -> list[str]:
     deeds: list[str] = []
-    for _ in range(ROUNDS_MAX):
-        done = [step.text for step in copy.run_transition() if not step.blocked]
-        if not done or done == deeds[-len(done) :]:
-            break
-        deeds += done
+    for steps in copy.run_until_idle():
+        done = [step.text for step in steps if not step.blocked]
+        if done != deeds[-len(done) :]:
+            deeds += done
     return deeds
 
 

@@ -1,4 +1,4 @@
-"""Predicts the effects of failures by simulation. Only the live drill, a subpackage, changes the cluster.
+"""Predicts the effects of failures by simulation. Only the subpackage `live` and `fencing_reset` change the cluster.
 
 | Module | Purpose |
 |---|---|
@@ -7,6 +7,7 @@
 | `quorum` | computes whether the surviving nodes have quorum |
 | `recovery_time_estimates` | estimates the time for failure detection, fencing and operations |
 | `failover_forecast` | combines these into one prediction per failure scenario |
+| `fencing_reset` | resets a node for `fence-test --reset`, if the prediction allows it |
 | `remediation_advice` | provides the advice for scenarios with problems |
 | `forecast_output` | formats the predictions |
 | `forecast_regressions` | finds regressions since the last nightly drill, and their causes |

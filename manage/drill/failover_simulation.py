@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import PROMOTION_SCORE, base_name
 from crmd.recorded.transition_actions import jobs_max
+from manage.simulation.settled_cib import ROUNDS_MAX
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.document.cluster_state import ClusterState, NodeStatus, ResourceHistory
 from pengine.document.constraints import LocationDefinition
@@ -27,8 +28,6 @@ from pengine.simulation.graph_execution import DOWN, result_entries, simulate
 from pengine.status.cluster import read_cluster
 from pengine.working_set.cluster_model import Cluster
 
-ROUNDS_MAX = 10
-"""The maximum number of scheduler runs per scenario."""
 ACTIVATING = ("start", "migrate_from", "promote")
 _DEACTIVATING = ("stop", "migrate_to", "demote")
 _LOST = {"in_ccm": "0", "crmd": "0", "join": "down"}

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable, Collection, Iterator
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.tree.xml import Element, children, clone, to_line
 from manage.simulation.event_injection import inject
-from manage.simulation.injected_events import Injections
+from manage.simulation.injected_events import FAILING, Injections, NodeModified, ResultInjected
 from manage.simulation.input_cib import read_document
-from manage.simulation.node_loss import node_loss_injections
+from manage.simulation.settled_cib import transitions
 from manage.simulation.status_updates import write_changes
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import summarize
@@ -21,6 +22,9 @@ from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph
 from pengine.unpack import unpack_element
 from pengine.working_set.cluster_model import Cluster
+
+QuorumRule = Callable[[Cluster, Collection[str]], bool]
+"""Returns whether a cluster has quorum without some nodes. See `manage.drill.forecast_inputs.Evidence`."""
 
 
 class StatusCopy:
@@ -50,10 +54,23 @@ class StatusCopy:
             self.changes.append(words)
         return problems
 
-    def lose(self, node: str) -> None:
+    def lose(self, node: str, keeps_quorum: QuorumRule) -> None:
         """Simulate the failure of a node. Raises Failure for an unknown node."""
-        cluster = self.cluster()
-        self._inject(cluster, node_loss_injections(cluster, node), f"node {node} unclean")
+        cluster, lost = self.cluster(), Injections()
+        found = cluster.node_by_name.get(node.lower())
+        if found is not None and (connection := found.connection) is not None:
+            holders = connection.found.running_on
+            lost.results += (ResultInjected(f"{connection.id}_monitor_30000@{each.name}=1") for each in holders)
+        else:
+            lost.nodes.append(NodeModified(FAILING, node))
+        if found is not None and not keeps_quorum(cluster, [found.name]):
+            lost.quorum = "false"
+        self._inject(cluster, lost, f"node {node} unclean")
+
+    def run_until_idle(self) -> Iterator[list[PlannedStep]]:
+        """Simulate transitions on this copy until no actions remain, and yield the steps of each."""
+        for cluster in transitions(self._root, int(time.time()), sanitized=True):
+            yield planned_steps(summarize(cluster))
 
     def run_transition(self) -> list[PlannedStep]:
         """Simulate the next transition on this copy, and return its steps."""

@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-import time
-
 from msgspec.structs import replace
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.framework.command_progress import wait_until_idle
 from crmsh.levels.framework.confirmations import can_prompt
-from manage.actions.edit_configuration import ActionError
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
-from manage.actions.fence_node import fence_now
-from manage.cib_backend import own_name
-from manage.simulation.node_loss import loss_of
-from stonith.device import is_same_node
+from manage.drill.failover_forecast import Fate
+from manage.drill.fencing_reset import plan_reset, require_safe, reset_node
 
 _HEAD = ("device", "tested from", "target", "result", "time")
 _RESET = "--reset"
@@ -27,7 +21,7 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
     target = known_node(session.backend, arguments[1]) if arguments else ""
     found = check_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
     session.report(found, "\n".join(table(found)))
-    for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *_unverified(found)):
+    for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *found.unverified):
         session.warning(sentence)
     if target:
         _reset(session, target, found)
@@ -43,7 +37,7 @@ def table(found: FencingTest) -> list[str]:
     for member, told in found.answers.items():
         for each in told:
             answer = each.text if each.ok else f"FAILED: {each.text}"
-            rows.append((each.device, member, each.target or "itself", answer, f"{each.took_ms / 1000:.1f}s"))
+            rows.append((each.device, member, each.target or "(device)", answer, f"{each.took_ms / 1000:.1f}s"))
     for node, watchdog in found.watchdogs.items():
         answer = {True: watchdog.text, False: "FAILED", None: f"not checked: {watchdog.text}"}[watchdog.ok]
         rows.append(("watchdog", node, node, answer, "-"))
@@ -51,56 +45,26 @@ def table(found: FencingTest) -> list[str]:
     return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 
 
-def _unverified(found: FencingTest) -> list[str]:
-    """Return warnings about everything that the test could not verify."""
-    told = [f"no device was tested from {member}: {reason}" for member, reason in found.unasked.items()]
-    if len(found.answers) == 1:
-        (member,) = found.answers
-        told.append(
-            f"cannot verify that {member} can be fenced: it was the only node that ran the test, and a node "
-            "does not fence itself"
-        )
-    return told + [f"{device} is stopped, so it is not used for fencing" for device in found.stopped]
-
-
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
-    """Test fencing by rebooting `target`.
-
-    Refuse if the reboot would cause more disruption than a failover of that node's resources.
-    """
-    loss = loss_of(session.backend.read(), target)
-    against = list(loss.unwanted)
-    if target == own_name(session.backend):
-        against.insert(0, "you are running this command on the node to be reset, so you would not see the result")
-    if target in found.out_of_reach or not _is_reached(found, target):
-        against.insert(0, f"no fence device responded for {target}")
-    session.out(
-        "\n".join(
-            [f"when {target} is reset, the cluster will", *(f"  {each}" for each in loss.plans or ["move nothing"])]
-        )
-    )
-    if against and not session.force:
-        text = f"{target} was not reset because that is not safe (-F resets it anyway)"
-        raise CommandError(text, tuple(f"  {each}" for each in against))
+    plan = plan_reset(session.backend, target, found)
+    steps = [f"  {_step(each)}" for each in plan.fates] or ["  move nothing"]
+    session.out("\n".join([f"when {target} is reset, the cluster will", *steps]))
+    require_safe(session, plan)
     if not _is_confirmed(session, target):
         raise CommandError(f"{target} was not reset: type its full name at the prompt, or use -y")
-    begun = time.monotonic()
-    outcome = _fence(session, target)
-    session.out(f"{outcome}, in {time.monotonic() - begun:.1f}s")
-    wait_until_idle(session)
-    session.out("the cluster has recovered the node's resources")
+    result = reset_node(session, target, found)
+    session.out(f"{result.outcome}, in {result.fencing_s:.1f}s")
+    if down := [each.service for each in plan.fates if not each.after]:
+        session.warning(f"not expected to recover without {target}: {', '.join(down)}")
+    else:
+        session.out("the cluster has recovered the node's resources")
 
 
-def _fence(session: ShellSession, target: str) -> str:
-    """Fence a node and return a description of the result. Raise CommandError on failure."""
-    try:
-        return fence_now(session.backend, target, lambda: wait_until_idle(session))
-    except ActionError as error:
-        raise CommandError(error.text, error.details, error.rc) from error
-
-
-def _is_reached(found: FencingTest, target: str) -> bool:
-    return any(each.ok and is_same_node(each.target, target) for told in found.answers.values() for each in told)
+def _step(fate: Fate) -> str:
+    before, after = ", ".join(fate.before), ", ".join(fate.hosts.get(each, each) for each in fate.after)
+    if not after:
+        return f"lose {fate.service} on {before}"
+    return f"restart {fate.service} on {after}" if before == after else f"move {fate.service} from {before} to {after}"
 
 
 def _is_confirmed(session: ShellSession, target: str) -> bool:

@@ -12,7 +12,6 @@ from types import FrameType
 
 import msgspec
 
-from cib.configuration import voteless_nodes, voters
 from crmd.client import names_server
 from crmd.incidents.records import Step
 from crmd.running_drill_record import KINDS, Kind
@@ -20,10 +19,9 @@ from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, YES, Comma
 from crmsh.levels.framework.confirmations import FORCE, can_prompt, require_live_cib
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import advise
 from manage.common.tool_error import Failure
-from manage.drill.live import report, runner
+from manage.drill.live import admission, report, runner
 from manage.drill.live.report import Plan
 
 _USAGE = "drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]… [--json] [-y] [-F] [--dry-run]"
@@ -43,7 +41,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     require_live_cib(session)
     if not is_root_on_node():
         raise CommandError("a live drill must be run as root on a cluster node", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
-    node = _known(session, asked.node)
+    node = admission.configured_node(session.backend.parsed(), asked.node)
     plan = _prepared(session, asked, node)
     is_tried = session.dry_run or any(word in DRY_RUN_OPTIONS for word in asked.flags)
     (session.out_stream if is_tried else session.err_stream).write("\n".join(report.announcement(plan)) + "\n")
@@ -56,7 +54,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     if not (session.agree or session.force or any(word in (*YES, *FORCE) for word in asked.flags)):
         if not _is_confirmed(session, node):
             raise CommandError(f"nothing was done: type the full name of {node} at the prompt, or use -y")
-        plan = _require_same_prediction(plan, _prepared(session, asked, node))
+        plan = admission.require_same_prediction(plan, _prepared(session, asked, node))
     _run_drill(session, plan, as_json="--json" in asked.flags)
 
 
@@ -90,29 +88,16 @@ def _parse_arguments(arguments: list[str]) -> _DrillOptions:
     return _DrillOptions(*steps[0], commands, flags)
 
 
-def _known(session: ShellSession, name: str) -> str:
-    document = session.backend.parsed()
-    known = [*voters(document), *voteless_nodes(document)]
-    found = next((each for each in known if each.lower() == name.lower()), None)
-    if found is None:
-        raise CommandError(f"drill: there is no node '{name}'{did_you_mean(name, known)}", rc=exit_codes.NO_SUCH)
-    return found
-
-
 def _prepared(session: ShellSession, asked: _DrillOptions, node: str) -> Plan:
     plan = runner.prepare(session.backend, asked.kind, node, asked.commands, _user(), session.info)
-    if plan.objections:
-        raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in plan.objections))
-    if plan.readiness.unverified and not (session.force or any(word in FORCE for word in asked.flags)):
-        given = (*(word for command in asked.commands for word in ("--ask", command)), *asked.flags)
-        remedy = advise(
-            "Check the data yourself, then force the drill",
-            "crm cluster drill",
-            *(f"--{asked.kind}", node, *given, "--force"),
-            risk="Promoting an instance that is not in sync loses data.",
-        )
-        reasons = (*plan.readiness.unverified, remedy.text)
-        raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in reasons))
+    given = (*(word for command in asked.commands for word in ("--ask", command)), *asked.flags)
+    how_to_force = advise(
+        "Check the data yourself, then force the drill",
+        "crm cluster drill",
+        *(f"--{asked.kind}", node, *given, "--force"),
+        risk="Promoting an instance that is not in sync loses data.",
+    )
+    admission.require_ready(plan, how_to_force, force=session.force or any(word in FORCE for word in asked.flags))
     return plan
 
 
@@ -120,21 +105,6 @@ def _is_confirmed(session: ShellSession, node: str) -> bool:
     if session.decline or not can_prompt(session) or not session.interactive or session.ask is None:
         return False
     return session.ask("Type the name of the node to begin: ").strip() == node
-
-
-def _require_same_prediction(agreed: Plan, now: Plan) -> Plan:
-    """Check that the predicted effects of a live failure drill are still those that the user confirmed.
-
-    Return the current plan `now` if they are, otherwise raise CommandError.
-    """
-    then, later = (
-        {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)
-    )
-    if then != later:
-        raise CommandError(
-            "nothing was done: the cluster changed while waiting for confirmation, so the prediction is out of date"
-        )
-    return now
 
 
 def _run_drill(session: ShellSession, plan: Plan, *, as_json: bool) -> None:

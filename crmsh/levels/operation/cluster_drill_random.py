@@ -5,25 +5,21 @@ from __future__ import annotations
 import os
 import re
 import secrets
-import time
 from contextlib import closing, suppress
 
 from msgspec import UNSET, UnsetType
 
-from crmd.client import names_server
 from crmsh.invocation.cib_selection import live_backend
 from crmsh.invocation.json_output import json_text
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from heartbeat.config.ha_cf import FILE_BYTES_MAX
-from host.corosync import local_corosync
+from host.health.random_drill_request import build_request
 from ipc import exit_codes
-from ipc.files.node_directories import NodeDirectories
 from manage.common.tool_error import Failure
 from manage.drill import random_drill_output
 from manage.drill.forecast_inputs import Evidence, gather
-from manage.drill.random_drill import SEEDS, Tally, fencing_times, run_simulator
-from manage.drill.random_messages import Event, Played, Request
+from manage.drill.random_drill import SEEDS, Tally, run_simulator
+from manage.drill.random_messages import Event, Played
 
 OPTIONS = ("--random", "--seed")
 HOURS_MAX = 10_000
@@ -39,7 +35,7 @@ class RandomDrill(Tally):
 def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     """Simulate random failures and report the problems found. After Ctrl-C, report those found so far."""
     hours, seed = _parse_arguments(arguments)
-    request = _request(session, hours, seed)
+    request = build_request(session.backend.parsed(), _history(session), hours, seed)
     tally, last, is_whole = RandomDrill(seed), None, False
     is_watched = session.err_stream.isatty() and hours > 0
     try:
@@ -89,22 +85,6 @@ def _parse_arguments(arguments: list[str]) -> tuple[float, int]:
             f"drill: --seed '{seed}': expected an integer, as printed with a finding of an earlier random drill"
         )
     return float(hours or 0), int(seed) if seed is not None else secrets.randbelow(SEEDS)
-
-
-def _request(session: ShellSession, hours: float, seed: int) -> Request:
-    cib = session.backend.parsed().to_bytes()
-    evidence = _history(session)
-    operations = tuple(each for starts in evidence.starts for each in starts.operations)
-    ha_cf, corosync_conf = b"", ""
-    if not names_server():
-        path = NodeDirectories.from_environment().config / "ha.cf"
-        try:
-            with suppress(FileNotFoundError, NotADirectoryError), path.open("rb") as file:
-                ha_cf = file.read(FILE_BYTES_MAX + 1)
-        except OSError as error:
-            raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
-        corosync_conf = local_corosync.read_text() if local_corosync.is_engine() else ""
-    return Request(cib, int(time.time()), seed, hours, ha_cf, corosync_conf, operations, fencing_times(evidence))
 
 
 def _history(session: ShellSession) -> Evidence:

@@ -3,6 +3,7 @@
 | Module | Purpose |
 |---|---|
 | `preflight` | predicts the outcome and runs the preflight checks |
+| `admission` | refuses a drill that failed those checks, or whose prediction has changed |
 | `client_probes` | probes the services as a client would |
 | `node_control` | stops and starts the cluster software on the node |
 | `state_machine` | sequences the steps and records problems (a core) |

@@ -100,12 +100,9 @@ def node_readiness(
     replicas = sorted({each.instance.resource for each in present.replicas if each.sync is Sync.IN_SYNC} - doubtful)
     objections = [
         *_node_objections(cluster, node, is_heeded=is_heeded, accepts_standby=accepts_standby),
-        *([] if mark.kind == "move" or present.keeps_quorum(node.name) else [_NO_QUORUM.format(node.name)]),
         *(f"{each.name} is not online" for each in cluster.nodes if each is not node and _is_missing(each)),
         *(f"{each.name} {each.text}" for each in services if not each.is_served),
-        *(f"{each.service} would stay down{each.why and ': '}{each.why}" for each in loss.fates if not each.after),
-        *(loss.remarks if loss.down else ()),
-        *(f"{name} would be fenced" for name in loss.fenced if (mark.kind, name) != ("reset", mark.node)),
+        *loss_objections(present, loss, mark.kind, node.name),
         *_describe(present.replicas, "is not in sync", Sync.BEHIND, Sync.BROKEN),
         *(promotion_risk(fate, each)[0] for fate, each in risky if each.sync is Sync.ASYNCHRONOUS),
         *_fencing_objections(document, test, mark),
@@ -131,6 +128,15 @@ def node_readiness(
     ]
     distinct = tuple(dict.fromkeys(objections))
     return Readiness(loss, services, distinct, tuple(assured), tuple(remarks), unverified, tuple(present.replicas))
+
+
+def loss_objections(present: Forecaster, loss: Loss, kind: Kind, node: str) -> Iterator[str]:
+    """Describe the predicted effects of taking a node away that are worse than a failover."""
+    if kind != "move" and not present.keeps_quorum(node):
+        yield _NO_QUORUM.format(node)
+    yield from (f"{each.service} would stay down{each.why and ': '}{each.why}" for each in loss.fates if not each.after)
+    yield from loss.remarks if loss.down else ()
+    yield from (f"{name} would be fenced" for name in loss.fenced if (kind, name) != ("reset", node))
 
 
 def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: DrillMark) -> tuple[Loss, bool]:
@@ -167,7 +173,13 @@ def _node_objections(cluster: Cluster, node: Node, *, is_heeded: bool, accepts_s
     elif not is_heeded:
         remedy = advise("Delete the attribute", "crm_standby", "-D", "-l", "reboot", "-N", node.name)
         yield remedy.after("standby would have no effect, because a transient attribute overrides it")
-    elif alone := [each.base_id for each in _primitives(cluster) if node in each.found.running_on and not each.managed]:
+    else:
+        yield from unmanaged_objections(cluster, node)
+
+
+def unmanaged_objections(cluster: Cluster, node: Node) -> Iterator[str]:
+    """Describe the resources on a node that the cluster would not recover."""
+    if alone := [each.base_id for each in _primitives(cluster) if node in each.found.running_on and not each.managed]:
         yield f"{abbreviated_list(alone)} on {node.name} is unmanaged and would not fail over"
 
 

@@ -19,9 +19,9 @@ def test_all_devices_are_tested_and_a_reset_requires_confirmation(make_cluster: 
     assert good.returncode == 0, good.stderr
     rows = [line.split()[:4] for line in good.stdout.splitlines()[1:]]
     assert rows == [
-        ["power", "node1", "itself", "answers"],
+        ["power", "node1", "(device)", "answers"],
         ["power", "node1", "node2", "on"],
-        ["power", "node2", "itself", "answers"],
+        ["power", "node2", "(device)", "answers"],
         ["power", "node2", "node1", "on"],
     ]
 

@@ -14,7 +14,8 @@ from manage.cib_backend import FileBackend
 from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
-from manage.simulation.node_loss import loss_of
+from manage.drill.fencing_reset import predict_reset
+from manage.drill.forecast_inputs import Evidence
 from tests.unit.console.browsing import Browser
 from tests.unit.console.test_pages import words
 from tests.unit.crmsh.remote_samples import ABSENT, CONNECTED, LOST, cluster
@@ -146,11 +147,11 @@ def test_deliberately_stopped_remote_node_is_not_reported_missing(cib: Path) -> 
 
 
 def test_remote_nodes_do_not_count_towards_quorum_in_forecasts() -> None:
-    loss = loss_of(cluster().encode(), "db7")
-    assert loss.unwanted == []
-    assert any(each.startswith("move web from db7") for each in loss.plans)
+    plan = predict_reset(Document.from_bytes(cluster().encode()), Evidence(), "db7", 0)
+    assert plan.objections == ()
+    assert [(each.service, each.before) for each in plan.fates if each.after] == [("web", ("db7",))]
     three = cluster(f"{ABSENT}node n3\nhistory n1 g stop 0\nhistory n1 vm stop 0").replace("n2,db7", "n2,n3,db7")
-    assert loss_of(three.encode(), "n2").unwanted == []
+    assert predict_reset(Document.from_bytes(three.encode()), Evidence(), "n2", 0).objections == ()
 
 
 def test_console_shows_each_node_type(tmp_path: Path) -> None:
