@@ -201,18 +201,19 @@ def _serves(view: ResourceView, other: ResourceView) -> bool:
     service is available if all its previously running resources still run.
     """
     if view.kind in ("clone", "bundle"):
-        return bool(other.running_on()) and (not _promoted(view) or _promoted(other))
+        return any(node.online for node in other.running_on()) and (not _promoted(view) or _promoted(other))
     running = {each.id for each in view.primitives() if each.nodes}
-    return running <= {each.id for each in other.primitives() if each.nodes}
+    return running <= {each.id for each in other.primitives() if any(node.online for node in each.nodes)}
 
 
 def _promoted(view: ResourceView) -> bool:
-    return any(each.role == "Promoted" and each.nodes for each in view.primitives())
+    return any(each.role == "Promoted" and node.online for each in view.primitives() for node in each.nodes)
 
 
 def _where(view: ResourceView) -> str:
-    nodes = sorted({node.name for node in view.running_on()})
-    promoted = sorted({node.name for each in view.primitives() if each.role == "Promoted" for node in each.nodes})
+    nodes = sorted({node.name for node in view.running_on() if node.online})
+    primaries = (node for each in view.primitives() if each.role == "Promoted" for node in each.nodes)
+    promoted = sorted({node.name for node in primaries if node.online})
     return (", ".join(nodes) or "nowhere") + (f" (promoted on {', '.join(promoted)})" if promoted else "")
 
 
