@@ -26,7 +26,7 @@ nav:
   - Administration: [crm.md, console.md, maintenance.md, rolling-restart.md, nodes.md, node-options.md, upgrade.md, backup.md, remote-administration.md]
   - Automation: [apply.md, scripting.md, unattended-setup.md, ansible.md]
   - Testing: [drill.md, random-drill.md, live-drill.md]
-  - Monitoring: [health.md, logging.md, alerts.md, metrics.md, incidents.md]
+  - Monitoring: [health.md, failover-readiness.md, logging.md, alerts.md, metrics.md, incidents.md]
   - Security: [security.md, keys.md, permissions.md]
   - Troubleshooting: [troubleshooting.md]
   - Migration: [from-pacemaker.md, from-heartbeat.md, from-keepalived.md, from-cman.md]
