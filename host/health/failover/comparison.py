@@ -25,6 +25,7 @@ REMEDIES = {
 }
 """The advice for each kind of problem that only the node inspection finds."""
 _NO_RESULT = FailoverReason("not-checked", "inspection", "the node did not report, or runs an older version")
+_NO_NODES = FailoverReason("not-checked", "inspection", "no results from the nodes are available")
 _UNFINISHED = FailoverReason("not-checked", "inspection", "the node's checks did not reach every resource")
 
 
@@ -43,7 +44,7 @@ class NodeComparison:
         """
         here = self._of(resource, node)
         if here is None and not is_running:
-            yield _UNFINISHED if node in self._facts else _NO_RESULT
+            yield _UNFINISHED if node in self._facts else _NO_RESULT if self._facts else _NO_NODES
         if here is None:
             return
         unmet = list(here.unmet)

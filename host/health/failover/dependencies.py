@@ -25,6 +25,11 @@ def primitives_of(resource: Resource) -> Iterator[Resource]:
             yield from primitives_of(child)
 
 
+def need_of(primitive: Resource, *, is_promoted: bool) -> Need:
+    """Return the need for a part of a resource. Some parts, such as a bundle's address, are never promoted."""
+    return primitive, is_promoted and primitive.role_object().top().settings.promotable
+
+
 def ancestry(resource: Resource | None) -> Iterator[Resource]:
     """Yield a resource and its ancestors."""
     while resource is not None:
@@ -40,7 +45,7 @@ def with_colocated(needs: Iterable[Need]) -> list[Need]:
         for each in (each for owner in ancestry(primitive) for each in owner.this_with):
             applies = is_promoted or each.dependent_role != PROMOTED
             if applies and each.score >= INFINITY and each.node_attribute == "#uname":
-                more = [(primary, each.primary_role == PROMOTED) for primary in primitives_of(each.primary)]
+                more = [need_of(one, is_promoted=each.primary_role == PROMOTED) for one in primitives_of(each.primary)]
                 found += (need for need in more if need not in seen)
                 seen.update(more)
     return found

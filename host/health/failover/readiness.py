@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from cib.values.scalars import INFINITY, MINUS_INFINITY
 from host.health.failover.comparison import NodeComparison
-from host.health.failover.dependencies import Need, StartOrder, ancestry, primitives_of, with_colocated
+from host.health.failover.dependencies import Need, StartOrder, ancestry, need_of, primitives_of, with_colocated
 from host.health.failover.fencing import FencingReadiness
 from host.health.failover.node_facts import NodeFacts
 from host.health.failover.placement import PlacementRules
@@ -34,7 +34,7 @@ from pengine.gc_pause import paused_gc
 from pengine.scheduler import apply_constraints
 from pengine.working_set.cluster_model import Node, Resource
 
-SIMULATED_MAX = 2000
+SIMULATED_MAX = 1000
 """The largest product of resources and nodes for which node failures are simulated in every health check."""
 _CANNOT_REJOIN = FailoverReason("warns", "next-start", "the cluster software would not start after a reboot")
 _NOT_SIMULATED = FailoverReason(
@@ -82,7 +82,7 @@ class _Assessment:
         active = tuple(dict.fromkeys(map(self._host, service.nodes)))
         is_promoted = any(part.promoted for part in service.parts)
         own = [each for top in tops for each in primitives_of(top) if each.settings.target_role != STOPPED]
-        needs = with_colocated((each, is_promoted and each.role_object().top().settings.promotable) for each in own)
+        needs = with_colocated(need_of(each, is_promoted=is_promoted) for each in own)
         if len(active) > 1 and tops[0].kind >= CLONE:
             return _result(service, active, {name: self._redundant(needs, active, name) for name in active})
         common = [*(each for name in active for each in self._loss_obstacles(name)), *_unmanaged(own)]
