@@ -28,7 +28,7 @@ def blocked(service, reason):
 HBA = "/etc/postgresql/15/main/pg_hba.conf"
 SECRETS = "/var/lib/pacekeeper/secrets/job /run/pacekeeper/secrets/job"
 SCORE = "crm_attribute -N node2 -l reboot -n master-state"
-LISTEN = "systemd-run -u squatter socat TCP-LISTEN:{0},reuseaddr -; until ss -ltn | grep -q ':{0} '; do sleep .1; done"
+LISTEN = "systemd-run -u squatter python3 -m http.server -d /mnt {0}; until ss -ltn | grep ':{0} '; do sleep .3; done"
 FAIL_COUNT = "crm_attribute -N node2 -l reboot -n 'fail-count-{}#monitor_60000'"
 
 FAULTS = [
@@ -55,9 +55,9 @@ FAULTS = [
         13, "uid", *edited("/etc/passwd", "sed -i 's/^postgres:x:[0-9]*/postgres:x:4321/'"),
         blocked("database", "postgres has UID 4321"),
     ),
-    Fault(14, "web-port", LISTEN.format(8443), "systemctl stop squatter", blocked("proxy", "socat .* port 8443")),
-    Fault(14, "unit-port", LISTEN.format(81), "systemctl stop squatter", blocked("balancer", "socat .* port 81")),
-    Fault(14, "sql-port", LISTEN.format(5432), "systemctl stop squatter", blocked("database", "socat .* port 5432")),
+    Fault(14, "web-port", LISTEN.format(8443), "systemctl stop squatter", blocked("proxy", "python3 .* port 8443")),
+    Fault(14, "unit-port", LISTEN.format(81), "systemctl stop squatter", blocked("balancer", "python3 .* port 81")),
+    Fault(14, "sql-port", LISTEN.format(5432), "systemctl stop squatter", blocked("database", "python3 .* port 5432")),
     Fault(15, "ban", "crm resource ban site node2", "crm resource clear site", blocked("site", "cli-ban-site")),
     Fault(
         16, "fail-count", f"{FAIL_COUNT.format('app')} -v 3", f"{FAIL_COUNT.format('app')} -D",

@@ -66,7 +66,7 @@ clone states state meta promotable=true
 @pytest.fixture
 def site():
     """A pair whose services all run on node1. Each node simulates the BMC of the other."""
-    with cluster(2, packages=[*PACKAGES, "socat"], fencing=False) as site:
+    with cluster(2, packages=PACKAGES, fencing=False) as site:
         shared = site.lab.directory
         (shared / "front").write_text(FRONT)
         (shared / "expired.crt").write_bytes(certificate_and_key(days=-1)[0])

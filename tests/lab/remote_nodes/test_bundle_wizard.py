@@ -4,6 +4,7 @@ import pytest
 
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.lab.wizard_pages import Page, page
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=30, watches=("manage/wizards/data/bundle.toml",))]
@@ -35,5 +36,6 @@ def test_wizard_creates_a_bundle_that_fails_over(make_cluster: ClusterMaker) -> 
 
     site.lab.wait_for("a node serves", serving, 90)
     (first,) = serving()
+    assert [each["active"] for each in assert_ready_to_fail_over(site.lab[first])["failover"]].count([first])
     site.lab[first].run(["crm", "node", "standby", first])
     site.lab.wait_for("the other node serves", lambda: serving() not in ([], [first]), 90)

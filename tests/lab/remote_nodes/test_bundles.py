@@ -13,6 +13,7 @@ from lab.namespaces.remote_nodes import Machine, add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.manual import block
 
 pytestmark = pytest.mark.lab
@@ -433,6 +434,7 @@ def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_clu
         return found
 
     _, target, _ = write("start", 3)
+    assert_ready_to_fail_over(node)
     node.run(["crm", "--wait", "resource", "move", "caches", target.name], timeout=180)
     assert write("switchover", 3)[0] is target
     node.run(["crm", "--wait", "resource", "clear", "caches"], timeout=180)

@@ -59,6 +59,7 @@ def test_remote_node_can_join_reboot_rejoin_and_leave() -> None:
         assert not site.do("find /etc/ha.d /var/lib/pacekeeper -name ha.cf -o -name authkeys -o -name cib.xml", MACHINE)
         site.configure(SERVICE)
         wait_web(site, "db7")
+        site.assert_ready_to_fail_over()
         assert site.do("crm_node -n", MACHINE).strip() == "db7"
         assert f"{UNIT}.service" in site.do("systemctl show --value -p Before web", MACHINE)
 

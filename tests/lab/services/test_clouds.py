@@ -14,6 +14,7 @@ import pytest
 from lab.namespaces.lab import CLIENT_ADDRESS
 from tests.lab import played_cloud
 from tests.lab.bare_site import BareSite, follow, machines
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.lab.played_cloud import BEGUN, EVENTS, FRONTEND, HOSTS, METADATA, OVERLAY
 from tests.lab.wizard_pages import page
 
@@ -94,6 +95,7 @@ def survives(site: CloudSite, address: str, actions: list[str]) -> None:
     """The node that serves hangs, and is fenced by the cloud with these actions. Then the service is moved back."""
     site.wait_served(address, "n1")
     assert "FAILED" not in site.do("crm cluster fence-test")
+    assert_ready_to_fail_over(site.lab["n1"])
     site.lab["n1"].pause()
     site.wait_served(address, "n2")
     assert [(action, name) for _, action, name in site.lab.fencings] == [(action, "n1") for action in actions]

@@ -6,6 +6,7 @@ import pytest
 
 from tests.lab import debian_site
 from tests.lab.emulated_site import EmulatedSite, emulated
+from tests.lab.failover_readiness import assert_no_failover_problem
 from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(5400)]
@@ -57,6 +58,7 @@ def set_up(site: EmulatedSite) -> None:
     assert "WARNING" not in site.do("crm configure load update -", "node1", POWER + lines.text)
     for each in site.names:
         site.says("cat /proc/mounts", "/srv/data gfs2", on=each)
+    assert_no_failover_problem(lambda line: site.ask(line, "node1"))
 
 
 def lose(site: EmulatedSite, lost: str, survivor: str) -> None:

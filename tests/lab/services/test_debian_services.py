@@ -11,6 +11,7 @@ from lab.namespaces.lab import Lab
 from lab.namespaces.systemd_node import SystemdNode, unavailable
 from lab.soak.cluster import binaries
 from tests.lab.conftest import KEYS, ha_cf
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
@@ -136,6 +137,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 def test_killed_services_are_restarted_by_the_cluster(cluster: Cluster) -> None:
+    assert_ready_to_fail_over(cluster.lab["node1"])
     cluster.end(cluster.wait_running())
     cluster.wait_told(*(f"{unit}.service: the unit has failed" for unit in UNITS.values()))
     for name, node in cluster.wait_running().items():

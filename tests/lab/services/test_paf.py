@@ -8,6 +8,7 @@ import pytest
 from lab.namespaces.lab import Lab
 from lab.soak.cluster import binaries, lacking
 from tests.lab.conftest import KEYS, ha_cf
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1500)]
 
@@ -120,6 +121,7 @@ def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
     lab = site.lab
     assert site.wait_replicating(*NAMES) == "node1"
     site.write("node1", "first", *NAMES)
+    assert_ready_to_fail_over(lab["node1"])
 
     lab.power_cut("node1")
     leader = site.wait_replicating("node2", "node3")

@@ -5,6 +5,7 @@ import shlex
 import pytest
 
 from tests.lab.emulated_site import EmulatedSite, emulated
+from tests.lab.failover_readiness import assert_no_failover_problem
 from tests.lab.wizard_pages import Page, page
 from tests.manual import block
 
@@ -79,6 +80,7 @@ def is_whole(site: EmulatedSite, on: str) -> None:
     site.wait("the disk may be promoted anywhere", lambda: "drbd-fence" not in site.do("cibadmin -Q", on), on)
     status = site.do("crm cluster wait_for_startup 200; crm_mon -1rf", on)
     assert not any(word in status for word in ("Failed", "FAILED", "fail-count", "Stopped")), status
+    assert_no_failover_problem(lambda line: site.ask(line, on))
 
 
 def hang(site: EmulatedSite) -> None:

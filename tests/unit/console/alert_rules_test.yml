@@ -3,6 +3,22 @@ rule_files:
   - ../../../examples/monitoring/pacekeeper-rules.yml
 evaluation_interval: 30s
 tests:
+  - name: a blocked failover alerts, but a partly checked one does not
+    interval: 1m
+    input_series:
+      - series: 'ha_cluster_scrape_success{job="pacekeeper",instance="n1",collector="pacemaker"}'
+        values: 1+0x70
+      - series: 'pacekeeper_service_failover{job="pacekeeper",instance="n1",service="web",state="blocked"}'
+        values: 1+0x70
+      - series: 'pacekeeper_health_check{job="pacekeeper",instance="n1",check="failover",result="not-run"}'
+        values: 1+0x70
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - labels: '{alertname="PacekeeperFailoverBlocked"}'
+            value: 1
+
   - name: a short failover causes no alert, and neither stale nor partitioned nodes hide an outage
     interval: 30s
     input_series:

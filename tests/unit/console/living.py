@@ -63,6 +63,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.transport import unix_sockets
 from manage.common.tool_error import Failure
+from manage.status.background_health_results import encode_failover
 from manage.status.health_finding import WELL, Finding
 from pengine.wire import Seen
 from tests.unit.console import deeds
@@ -92,6 +93,7 @@ class Controller:
         self.fencings: tuple[FenceRecord, ...] = ()
         self.incidents: list[Incident] = []
         self.incidents_since = 1
+        self.failover = []
         self.checked = [Finding.of(WELL, f"{check}.ok", f"{check} passed") for check in ("machines", "surroundings")]
         self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
@@ -137,7 +139,7 @@ class Controller:
                     document = Document.from_bytes(self.document.encode() or b"<cib/>")
                     connection.send(encode(outline(request, document, self.seen)))
                 case ReadIncidents() if request.since_ms == READ_HEALTH:
-                    report = HealthReport(msgspec.json.encode(self.checked))
+                    report = HealthReport(msgspec.json.encode(self.checked), failover=encode_failover(self.failover))
                     connection.send(encode(Output(request.id, 0, msgspec.json.encode(report))))
                 case ListDivergences():
                     connection.send(encode(Divergences(request.id, ())))

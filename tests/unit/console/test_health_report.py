@@ -11,6 +11,7 @@ from console.cib_source import LoadedCib
 from console.cluster_snapshot import Snapshot
 from manage.common.suggested_fix import advise
 from manage.status.background_health_results import not_run
+from manage.status.failover_readiness import FailoverReason, ServiceFailover
 from manage.status.health_finding import WRONG, Finding
 from tests.unit.console.clusters import AT, HEALTHY
 from tests.unit.console.living import House
@@ -28,6 +29,13 @@ def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monke
 
     async def play(here: House, person: Person) -> None:
         await says_soon(person, "Cluster is healthy")
+        reason = FailoverReason("blocks", "program", "nginx is not installed", nodes=("n2",))
+        moved = ServiceFailover("job", "ready", ("n1",), ("n2",))
+        here.controller.failover = [ServiceFailover("web", "blocked", ("n1",), (), (), ("n2",), (reason,)), moved]
+        assert "web blocked n2 nginx is not installed" in await says_soon(person, reason.text)
+        assert [each["service"] for each in (await person.browser.get("/api/v1/health")).json()["failover"]] == ["web"]
+        assert 'service_failover{service="web",state="blocked"} 1' in (await person.browser.get("/metrics")).text
+
         here.controller.checked = [replace(DUPLICATE, checked_at=AT)]
         page = await says_soon(person, "address is in use")
         assert "Warning: Connections break. Remove the address. Run this command on n2." in page
@@ -55,7 +63,7 @@ def test_a_restricted_user_sees_the_background_checks_as_not_run(tmp_path: Path)
 
 def test_findings_reuse_the_model_of_the_status(monkeypatch: pytest.MonkeyPatch) -> None:
     document = Document.from_bytes(cib("pgsql", {}))
-    snapshot = Snapshot(LoadedCib(document, "cib.xml", AT, UTC))
+    snapshot = Snapshot(LoadedCib(document, "cib.xml", AT, UTC, checked=(not_run("there is no result yet"),)))
     assert snapshot.brief_status.resources
     monkeypatch.delattr("pengine.status.cluster.read_status")  # Any further model would need this function.
     assert any(each.code.startswith("replication.") for each in snapshot.findings)

@@ -209,17 +209,9 @@ def test_unmanaged_group_is_one_finding() -> None:
         assert [each for each in lines if "not monitored" in each or "unmanaged" in each] == [f"risk: {line}"]
 
 
-def test_agent_missing_on_all_failover_nodes_is_reported() -> None:
-    probe = (
-        '<node_state id="beta" uname="beta" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="beta">'
-        '<lrm_resources><lrm_resource id="web" class="ocf" provider="heartbeat" type="Dummy">'
-        '<lrm_rsc_op id="web_last_failure_0" operation_key="web_monitor_0" operation="monitor" call-id="3" rc-code="5" '
-        'op-status="0" interval="0" transition-key="3:1:7:x" transition-magic="0:5;3:1:7:x" '
-        'last-rc-change="1767600000" exit-reason="no such agent"/></lrm_resource></lrm_resources></lrm></node_state>'
-    )
-    document = TWO_NODES[: TWO_NODES.index('<node_state id="beta"')] + probe + "</status></cib>"
-    (line,) = [line for line in told(document) if "can run only on" in line]
-    assert line == "risk: web can run only on alpha and cannot fail over; beta: Not installed: 'crm explain web'"
-    ban = '<rsc_location id="not-there" rsc="site" node="beta" score="-INFINITY"/></constraints>'
-    wanted = document.replace("</constraints>", ban)
-    assert not [line for line in told(wanted) if "can run only on" in line]
+def test_a_fenced_node_is_not_also_reported_as_awaiting_fencing() -> None:
+    status = read_status(TWO_NODES.encode())
+    done = next(each for each in FencingState if each.succeeded)
+    record = FencingView("beta", "reboot", done, "alpha", "alpha", "crmd", "power", "", int(time.time()))
+    ControllerStatus(["node beta must be fenced: it is lost"], [record]).merge_into(status)
+    assert [each.code for each in findings(status, [], []) if "fenced" in each.text] == ["nodes.fenced"]

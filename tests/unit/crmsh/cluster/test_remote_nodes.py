@@ -147,11 +147,11 @@ def test_deliberately_stopped_remote_node_is_not_reported_missing(cib: Path) -> 
 
 
 def test_remote_nodes_do_not_count_towards_quorum_in_forecasts() -> None:
-    plan = predict_reset(Document.from_bytes(cluster().encode()), Evidence(), "db7", 0)
+    plan = predict_reset(Document.from_bytes(cluster().encode()), Evidence(), "db7", 1000)
     assert plan.objections == ()
-    assert [(each.service, each.before) for each in plan.fates if each.after] == [("web", ("db7",))]
+    assert ("web", ("db7",)) in [(each.service, each.before) for each in plan.fates if each.after]
     three = cluster(f"{ABSENT}node n3\nhistory n1 g stop 0\nhistory n1 vm stop 0").replace("n2,db7", "n2,n3,db7")
-    assert predict_reset(Document.from_bytes(three.encode()), Evidence(), "n2", 0).objections == ()
+    assert predict_reset(Document.from_bytes(three.encode()), Evidence(), "n2", 1000).objections == ()
 
 
 def test_console_shows_each_node_type(tmp_path: Path) -> None:

@@ -111,4 +111,4 @@ def test_health_lists_problems_and_remedies_by_severity(cib: Path) -> None:
         "well   the configuration is valid",
         "well   no constraints are left over from a move or ban",
     ]
-    assert "1 problem needs attention" in ran.err
+    assert "1 of 3 problems needs attention" in ran.err

@@ -1,0 +1,57 @@
+"""The fencing test and the console predict the loss of a node with the drill's rules."""
+
+from datetime import UTC
+
+import pytest
+
+from console.cib_source import LoadedCib
+from console.cluster_snapshot import Snapshot
+from console.what_if.injected_events import LOST, Supposition
+from console.what_if.scenario_simulation import simulate_scenario
+from manage.actions.fence_device_checks import FencingTest
+from manage.actions.procedure import ProcedureError
+from manage.drill import fencing_reset
+from manage.drill.forecast_inputs import Evidence
+from manage.drill.quorum import Votes
+from stonith.messages import DeviceAnswer
+from tests.unit.fake_nodes import FakeNodes
+from tests.unit.host.failover.test_readiness import NOW, REPLICA, SITE, document_of
+
+TIE_BREAKER = Evidence(votes=Votes(two_node=False, tie_breakers=("n2",)))
+DEVICE = Votes(two_node=False, device=1)
+
+
+@pytest.mark.parametrize(
+    ("text", "evidence", "lost", "problem"),
+    [
+        (SITE, Evidence(), "n1", ""),
+        (SITE, TIE_BREAKER, "n1", ""),
+        (SITE, TIE_BREAKER, "n2", "no quorum"),
+        (SITE, Evidence(votes=DEVICE), "n1", ""),
+        (SITE, Evidence(votes=DEVICE, is_arbiter_silent=True), "n1", "site would"),
+        (f"{REPLICA}attribute n2 master-db=1 db-data-status=DISCONNECT", Evidence(), "n1", "not in sync"),
+    ],
+    ids=range(6),
+)
+def test_both_predictions_agree(text, evidence, lost, problem):
+    snapshot = Snapshot(LoadedCib(document := document_of(text), "cib.xml", NOW, UTC))
+    snapshot.evidence = evidence
+    in_console = simulate_scenario(snapshot, [Supposition("node", LOST, lost)]).against
+    for objections in (in_console, fencing_reset.predict_reset(document, evidence, lost, NOW).objections):
+        assert problem in " ".join(objections) if problem else not objections
+
+
+@pytest.mark.parametrize(("evidence", "error", "resets"), [(TIE_BREAKER, "not safe", 0), (Evidence(), "recovered", 1)])
+def test_a_reset_fails_if_it_is_unsafe_or_loses_a_service(monkeypatch, tmp_path, evidence, error, resets):
+    device = "primitive power stonith:fence_sim outlet=fence pcmk_host_list=n1,n2"
+    nodes = FakeNodes(
+        monkeypatch, tmp_path, device, "property stonith-enabled=true", "primitive job ocf:heartbeat:Dummy"
+    )
+    fenced = []
+    monkeypatch.setattr(fencing_reset, "RECOVERY_S", 2)
+    monkeypatch.setattr(fencing_reset, "gather", lambda _: evidence)
+    monkeypatch.setattr(fencing_reset, "fence_now", lambda *_: fenced.append(nodes.crm("resource stop job")))
+    test = FencingTest({"n1": (DeviceAnswer("power", "n2", True, "on", 1),)}, {}, [], [], [])
+    with pytest.raises(ProcedureError, match=error):
+        fencing_reset.reset_node(nodes.context(), "n2", test)
+    assert len(fenced) == resets
