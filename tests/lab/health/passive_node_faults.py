@@ -1,5 +1,6 @@
 """Twenty ways to break only the passive node of a pair, and what `crm cluster health` must report for each."""
 
+from pathlib import PurePath
 from typing import NamedTuple
 
 
@@ -14,11 +15,12 @@ class Fault(NamedTuple):
 
 
 def removed(path):
-    return f"mv {path} /root/saved; systemctl daemon-reload", f"mv /root/saved {path}; systemctl daemon-reload"
+    saved, reload = f"/root/{PurePath(path).name}", "; systemctl daemon-reload" * path.endswith(".service")
+    return f"mv {path} {saved}{reload}", f"mv {saved} {path}{reload}"
 
 
 def edited(path, command):
-    return f"cp -a {path} /root/saved; {command} {path}", f"cp -a /root/saved {path}"
+    return f"cp -a {path} /root; {command} {path}", f"cp -a /root/{PurePath(path).name} {path}"
 
 
 def blocked(service, reason):
@@ -28,7 +30,8 @@ def blocked(service, reason):
 HBA = "/etc/postgresql/15/main/pg_hba.conf"
 SECRETS = "/var/lib/pacekeeper/secrets/job /run/pacekeeper/secrets/job"
 SCORE = "crm_attribute -N node2 -l reboot -n master-state"
-LISTEN = "systemd-run -u squatter python3 -m http.server -d /mnt {0}; until ss -ltn | grep ':{0} '; do sleep .3; done"
+LISTEN = """systemd-run -u squatter python3 -m http.server -d /mnt {0}
+until ss -ltn | grep ':{0} '; do sleep .3; done"""
 FAIL_COUNT = "crm_attribute -N node2 -l reboot -n 'fail-count-{}#monitor_60000'"
 
 FAULTS = [

@@ -14,7 +14,7 @@ from tests.unit.host.failover.certificates import certificate_and_key
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=240, watches=("host/health/failover/", "ipc/system/read_only_process.py")),
+    pytest.mark.long(seconds=150, watches=("host/health/failover/", "ipc/system/read_only_process.py")),
 ]
 
 PACKAGES = ["apache2", "nginx", "haproxy", "postgresql-15", "resource-agents", "fence-agents", "ipmitool", "openipmi"]
@@ -61,6 +61,15 @@ location only-node1 pinned -inf: node2
 primitive state ocf:pacekeeper:Stateful op monitor interval=1h op monitor interval=61m role=Promoted
 clone states state meta promotable=true
 """
+ROUNDS = (
+    "agent program unit apache-syntax haproxy-syntax no-score secret",
+    "masked device configuration subnet unit-port negative ha-cf",
+    "exec-start owner nginx-syntax ban replica",
+    "environment uid interface certificate",
+    "user sql-port link expired ipmitool",
+    "fail-count key web-port fence-agent",
+)
+"""The faults that are injected together, because one does not hide another."""
 
 
 @pytest.fixture
@@ -101,22 +110,22 @@ def problems(site):
 
 
 def test_health_names_each_fault_of_the_passive_node(site):
-    site.assert_ready_to_fail_over()
+    assert sorted(" ".join(ROUNDS).split()) == sorted(each.name for each in FAULTS)
+    assert {each.number for each in FAULTS} == set(range(1, 21))
     site.do("rm -rf /run/nginx.pid /var/log/nginx/* /var/lib/nginx/*; touch /root/before", "node2")
-    assert "fail over" not in problems(site)
+    states = {each["service"]: each["state"] for each in site.assert_ready_to_fail_over()["failover"]}
     watched = "/etc /var/log/nginx /var/log/apache2 /var/lib/nginx /run/nginx* /run/apache2 /run/haproxy*"
     assert site.ask(f"find {watched} -cnewer /root/before 2>/dev/null", "node2") == ""
-    states = {each["service"]: each["state"] for each in site.assert_ready_to_fail_over()["failover"]}
     ready = dict.fromkeys(("site", "proxy", "app", "balancer", "job", "states"), "ready")
     assert states == {**ready, "database": "not-checked", "pinned": "pinned"}
 
     missed = []
-    for fault in FAULTS:
-        site.do(fault.inject, "node2")
+    for faults in ([each for each in FAULTS if each.name in names.split()] for names in ROUNDS):
+        site.do("\n".join(each.inject for each in faults), "node2")
         found = problems(site)
-        print(f"# {fault.number} {fault.name}\n{found}", flush=True)  # noqa: T201 - pytest shows it with a failure
-        missed += [] if re.search(fault.reported, found) else [fault.name]
-        site.do(fault.repair, "node2")
+        print(f"# {[each.name for each in faults]}\n{found}", flush=True)  # noqa: T201 - pytest shows it with a failure
+        missed += [each.name for each in faults if not re.search(each.reported, found)]
+        site.do("\n".join(each.repair for each in faults), "node2")
     assert missed == []
     site.assert_ready_to_fail_over()
 

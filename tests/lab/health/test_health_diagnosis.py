@@ -117,9 +117,8 @@ class Night:
 
         def is_well() -> bool:
             nonlocal seen
-            seen = self.lab["node1"].run(["crm", "cluster", "health"], check=False).stdout
-            left = [line for line in seen.splitlines() if not line.startswith("well ")]
-            return not [line for line in left if not any(part in line for part in known)]
+            seen = self.lab["node1"].run(["crm", "cluster", "health", "--quiet"], check=False).stdout
+            return not [line for line in seen.splitlines() if not any(part in line for part in known)]
 
         try:
             self.lab.wait_for("all is well", is_well)
