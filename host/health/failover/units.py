@@ -47,7 +47,7 @@ def check_unit(needs: Requirements, name: str, unit: Unit | None, *, is_passive:
         needs.report("unit", name, f"systemd did not describe {name}", "not-checked")
     elif (state := unit["LoadState"][0]) != "loaded":
         needs.report("unit", name, f"the unit {name} {_LOAD_ERRORS.get(state, f'cannot be loaded ({state})')}")
-    elif any(key.startswith(("Root", "Bind")) for key in unit):
+    elif _has_own_files(unit):
         needs.report("unit", name, f"{name} has its own view of the filesystem", "not-checked")
     else:
         _check_commands(needs, unit, is_passive=is_passive)
@@ -55,6 +55,13 @@ def check_unit(needs: Requirements, name: str, unit: Unit | None, *, is_passive:
             needs.program(f"/usr/lib/postgresql/{debian[1]}/bin/postgres")
             configuration = f"/etc/postgresql/{debian[1]}/{debian[2]}/postgresql.conf"
             servers.check_postgresql(needs, configuration, "", needs.user("postgres"))
+
+
+def _has_own_files(unit: Unit) -> bool:
+    """Return whether a unit sees other files than this process. Bound sockets and devices do not count."""
+    bound = (word for key, lines in unit.items() if key.startswith("Bind") for line in lines for word in line.split())
+    has_root = "RootDirectory" in unit or "RootImage" in unit
+    return has_root or not all(each.lstrip("-").startswith(("/dev/", "/run/")) for each in bound)
 
 
 def _check_commands(needs: Requirements, unit: Unit, *, is_passive: bool) -> None:

@@ -75,6 +75,7 @@ def test_optional_parts_of_a_unit_may_be_missing():
     unit = {
         "LoadState": ["loaded"],
         "User": ["absent"],
+        "BindReadOnlyPaths": ["/dev/log:/var/lib/app/dev/log:rbind"],
         "DynamicUser": ["yes"],
         "EnvironmentFiles": ["/absent/optional (ignore_errors=yes)", "/absent/required (ignore_errors=no)"],
         "ExecStartPre": ["{ path=/absent/pre ; argv[]=/absent/pre ; ignore_errors=yes ; pid=0 }"],
