@@ -59,7 +59,8 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     if not any(each.check == passed.check for each in found):
         found.append(passed)
     found += FencingReadiness(document, nodes.failover, test).findings(status.fencing, addresses_of)
-    observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, shows_output=is_for_root)
+    is_sbd_broken = any(each.level == WRONG and each.code.startswith("fencing.sbd-") for each in found)
+    observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, is_sbd_broken, shows_output=is_for_root)
     failover = assess_failover(document, status.services, observed, int(time.time()))
     return LiveResults([*found, *about_failover(failover)], failover)
 

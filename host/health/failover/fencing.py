@@ -44,7 +44,7 @@ class FencingReadiness:
             if unmet.certainty == "certain"
         }
 
-    def obstacle(self, target: str, survivors: Collection[str]) -> FailoverReason | None:
+    def obstacle(self, target: str, survivors: Collection[str], *, is_sbd_broken: bool) -> FailoverReason | None:
         """Return why none of the surviving members could fence `target`, or None."""
         if not self._is_enabled or target in self._by_watchdog or target not in self._targets or not survivors:
             return None
@@ -54,6 +54,10 @@ class FencingReadiness:
             return FailoverReason(
                 "blocks", "fencing", f"no device can fence {target}", "", remediation_advice.add_device(target)
             )
+        sbd = {each.id for each in self._fencing.devices if each.is_sbd}
+        if is_sbd_broken and all(sbd.intersection(way) for way in ways):
+            advice = advise("Show the details", "crm cluster health", "sbd")
+            return FailoverReason("blocks", "fencing", "SBD fencing is not reliable", "", advice)
         broken = [
             [device for device in way if all((member, device) in self._unusable for member in survivors)]
             for way in ways

@@ -49,6 +49,7 @@ class Observed(Struct, frozen=True):
     evidence: Evidence = Evidence()
     fencing_test: FencingTest | None = None
     cannot_rejoin: Collection[str] = ()
+    is_sbd_broken: bool = False
     shows_output: bool = False
     """Whether the reader may see the error messages of configuration tests."""
 
@@ -131,7 +132,9 @@ class _Assessment:
         survivors = [
             each.name for each in cluster.nodes if each.online and not each.is_remote_kind and each.name != lost
         ]
-        found = list(filter(None, [self._fencing.obstacle(lost, survivors)]))
+        found = list(
+            filter(None, [self._fencing.obstacle(lost, survivors, is_sbd_broken=self._observed.is_sbd_broken)])
+        )
         if (
             survivors
             and cluster.quorum_policy != "ignore"

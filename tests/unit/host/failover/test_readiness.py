@@ -106,6 +106,11 @@ def test_a_tie_breaker_blocks_the_failover_from_its_node():
     assert "no quorum" in assess(SITE, evidence=Evidence(votes=Votes(two_node=False, tie_breakers=("n1",))))[1]
 
 
+def test_broken_sbd_blocks_the_failover_unless_another_device_can_fence():
+    assert assess(SITE.replace("fence_ipmilan", "fence_sbd"), is_sbd_broken=True)[0].state == "blocked"
+    assert assess(f"{SITE}primitive sbd stonith:fence_sbd", is_sbd_broken=True)[0].state == "ready"
+
+
 def unmet(certainty, resource="web"):
     return facts(**{resource: ResourceFacts([Unmet("file", "/x", "/x is bad", certainty, "a secret line")])})
 
