@@ -86,6 +86,9 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
             "status in the CIB"
         )
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
+    if order.action == "node.fence":
+        trial.evidence = snapshot.evidence
+        notes += [f"{each}." for each in snapshot.stale_promotions([order.name])]
     simulate_action(kind, trial, order, notes.append)
     if order.action == "node.fence" and snapshot.is_whole and order.name in out_of_reach(reading.document):
         notes.append(f"No fence device is configured for {order.name}, so fencing is expected to fail.")
