@@ -11,6 +11,7 @@ from xml.etree.ElementTree import fromstring
 import pytest
 
 from tests.lab.bare_site import BareSite, machines
+from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(2400)]
@@ -82,6 +83,7 @@ class HanaSite(BareSite):
         self.do(f"touch {LIVE}/in-sync", primary)
         assert self.hook(primary, "SOK") == "0"
         self.says(f"crm_attribute -N {secondary} --promotion hana -G", "value=100", on=primary)
+        assert_ready_to_fail_over(self.lab[primary])
 
     def loses_sync(self, primary: str) -> None:
         self.do(f"rm {LIVE}/in-sync", primary)
