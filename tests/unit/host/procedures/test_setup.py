@@ -6,11 +6,14 @@ from unittest.mock import Mock
 import pytest
 
 from host.access import web_console
+from host.adoption.corosync_conf import read_corosync_conf
+from host.adoption.from_pacemaker import PacemakerCluster
 from host.joining import firewalld
 from host.joining.messages import Finding, Member
 from host.joining.token import JoinToken
 from host.setup import join as joining
 from manage.cib_backend import LiveBackend
+from tests.unit.crmsh.cluster import test_adopting
 from tests.unit.fake_nodes import FakeNodes
 
 JOIN = f"cluster join 192.0.2.1 {JoinToken(b'f' * 16, b's' * 12).text}"
@@ -65,6 +68,22 @@ def test_another_console_starts_only_after_it_has_the_users(nodes, monkeypatch, 
     assert nodes.ran("^systemctl restart") == ["n1"]
     assert nodes.ran("^crm console enable 7631 --behind 192.0.2.9$") == ["n2"] * can_copy
     assert (result.failed, "https://n2" in result.out) == (not can_copy, can_copy)
+
+
+@pytest.mark.parametrize(
+    ("options", "objections", "migrates"),
+    [("-y", [], True), ("", [], False), ("-y --dry-run", [], False), ("-y", [Finding("a stop has failed")], False)],
+)
+def test_a_migration_from_pacemaker_needs_its_checks_and_approval(nodes, monkeypatch, options, objections, migrates):
+    theirs = PacemakerCluster(read_corosync_conf(test_adopting.CONF, "conf"), b"key", test_adopting.theirs())
+    steps = Mock(inspect_cluster=lambda **_: theirs, migration_objections=lambda _: objections)
+    steps.adopt.return_value = theirs.document
+    monkeypatch.setattr("host.adoption.pacemaker_procedure.from_pacemaker", steps)
+    monkeypatch.setattr("host.adoption.heartbeat_control.runs", lambda: False)
+    monkeypatch.setattr("host.adoption.pacemaker_control.node_name", lambda: "n1")
+    result = nodes.crm(f"cluster adopt {options}")
+    assert (steps.adopt.called, "has been migrated" in result.err) == (migrates, migrates), result.err
+    assert ("differences after the migration:\n  the nodes communicate" in result.out) != bool(objections)
 
 
 def test_a_node_does_not_return_to_heartbeat_while_another_runs_services(nodes, monkeypatch):
