@@ -135,6 +135,8 @@ class Waiting:
             oracle.report(Harm.WRONG_EXIT_CODE, f"'{self.line}' succeeded with {after}")
         # With earlier faults, a command may fail because another instance or service is still down.
         is_healthy = not oracle.has_faults and (self.edit is None or bool(after.homes))
+        # The cluster cannot confirm a service that a stopped node has left running.
+        is_healthy &= all(site.is_reachable(site.machines[node]) for node in after.hosts)
         if not succeeded and is_reached and is_changed and is_smooth and is_healthy:
             oracle.report(Harm.WRONG_EXIT_CODE, f"'{self.line}' failed with {after}")
         if not succeeded and self.is_atomic and site.is_idle() and after.constraints != before.constraints:

@@ -144,6 +144,9 @@ def _unmet_by_part(
 
 
 def _is_down(name: str, after: ServiceStates) -> str:
+    for service in after.status.services:
+        if service.state == "unknown" and after.active_on(name) and any(part.name == name for part in service.parts):
+            return f"the state of {name} is unknown: {service.cause}"
     return DownResource(name, after.reason(name) or "it is not running", pending=False).text
 
 

@@ -17,6 +17,7 @@ from manage.effects.service_states import ServiceStates
 from manage.status.health import findings
 from manage.status.service_status import read_status_with_services
 from tests.simulation.test_sweep import after, private_directories  # noqa: F401
+from tests.unit.console.test_acting import Person
 
 pytestmark = pytest.mark.simulation
 
@@ -253,6 +254,13 @@ def test_ending_maintenance_lists_its_effects_and_asks(steps, line, effect):
     assert case.expand(f"the cluster will {effect}") in succeeds(case, line)
     case.site.settle()
     assert case.oracle.interrupted
+
+
+@pytest.mark.parametrize(("step", "action"), [("maint", "cluster.ready"), ("nodemaint", "node.ready&name={host}")])
+def test_console_lists_the_fencing_after_maintenance(tmp_path, step, action):
+    case = after(f"primitive idle {step} nodestop")
+    person = Person(tmp_path / "cib.xml", case.site.console().core.document.to_bytes().decode())
+    assert f"Node {case.host} is fenced" in person.opens(case.expand(f"/act?action={action}"))
 
 
 def test_harmless_end_of_maintenance_asks_nothing():

@@ -60,7 +60,7 @@ def test_nothing_else_starts_a_resource_during_its_test(tmp_path) -> None:
         test = lab["node1"].spawn(["crm", "configure", "rsctest", "stack", "node1", "node2"])
         lab.wait_for("the test starts the first resource", lambda: bool(active()) or test.poll() is not None)
         assert "another test" in run("node2", "crm configure rsctest stack", check=False).stderr
-        run("node2", "crm -w resource start stack")
+        assert run("node2", "crm -w resource start stack", check=False).returncode == 1
         assert active() == ["node1"]
         run("node1", "rm /run/hold")
         out, err = test.communicate()

@@ -177,7 +177,7 @@ def test_preflight_checks_reject_unsafe_drills(make_cluster: ClusterMaker) -> No
     crm(cluster, "-w configure location only three rule -inf: '#uname' ne node1")
     assert "three would stay down" in crm(cluster, "-F cluster drill --move node1", code=1)
     crm(cluster, "-w configure delete only")
-    crm(cluster, "-F -w configure primitive broken stonith:fence_lab socket=/run/none pcmk_host_list=node3")
+    crm(cluster, "-F -w configure primitive broken stonith:fence_lab socket=/run/none pcmk_host_list=node3", code=1)
     assert "fencing device broken" in crm(cluster, "cluster drill -y --move node1", code=1)
     cluster.lab["node3"].stop()
     assert "node3 is not online" in crm(cluster, "cluster drill -y --move node1", code=1)

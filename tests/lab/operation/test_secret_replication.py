@@ -37,7 +37,7 @@ class Site:
 
     def configure(self):
         lines = f"primitive db ocf:lab:Login lab={self.lab.directory} password=lrm://\nlocation home db 100: node1"
-        self.run(f"echo '{lines}' | crm -F -w configure load update -")
+        self.run(f"echo '{lines}' | crm -F configure load update -; crm_resource --wait")
 
     def calls(self, node):
         lines = (self.lab.directory / "calls").read_text().splitlines()

@@ -82,6 +82,32 @@ def test_a_successful_job_reports_where_services_run(tmp_path: Path) -> None:
     at_night(tmp_path, STOPPED, play)
 
 
+@pytest.mark.slow
+def test_an_impossible_move_is_neither_offered_nor_accepted(tmp_path: Path) -> None:
+    three = WELL.replace("</nodes>", '<node id="3" uname="n3"/></nodes>').replace("</status>", f"{node(3)}</status>")
+    ban = '<rsc_location id="l" rsc="web" node="n3" score="-INFINITY"/></constraints>'
+
+    async def play(here: House, person: Person) -> None:
+        assert "Or move it to n2 Command line" in await person.opens("/act?action=resource.move&name=web")
+        assert "would not run on n3" in await person.opens("/act?action=resource.move&name=web&node=n3")
+
+    at_night(tmp_path, three.replace("</constraints>", ban), play)
+
+
+@pytest.mark.slow
+def test_a_failed_move_leaves_no_request_in_effect(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(deeds, "settle", lambda controller: None)
+
+    async def play(here: House, person: Person) -> None:
+        await person.opens("/act?action=resource.move&name=web&node=n2")
+        told = await person.agrees("Move web to n2")
+        assert told.startswith("Failed: Move web to n2"), told
+        assert "remains in effect" not in told
+        assert "cli-prefer" not in here.controller.document
+
+    at_night(tmp_path, WELL, play)
+
+
 def test_a_restart_preview_names_the_new_node(tmp_path: Path) -> None:
     liking = '<rsc_location id="l" rsc="job" node="n1" score="50"/></constraints>'
 
