@@ -152,7 +152,9 @@ def deploy_while_node3_is_down(site: Site, run: str) -> None:
     site.do("crm configure property stonith-enabled=false")
     play(site, run, changed=1, unreachable=1)
     assert "stonith-enabled" not in site.do("crm configure show")
-    play(site, f"{run} --limit '!node3' -e bmc_password=/lab/./power", changed=1)
+    careful = "-e '{pacekeeper_apply_options: [--rollback, --settle=1s, --may-interrupt=]}'"
+    site.do("crm configure property stonith-enabled=false")
+    play(site, f"{run} --limit '!node3' -e bmc_password=/lab/./power {careful}", changed=2)
     site.boot("node3")
     site.wait_online(*NODES)
     site.says("cat /var/lib/pacekeeper/secrets/fence-node1/socket", "/lab/./power", on="node3")
