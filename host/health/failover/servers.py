@@ -126,5 +126,7 @@ def _test(
     absent = next((each for each in paths if not os.path.exists(each)), "")
     if os.strerror(errno.EACCES) in error:
         needs.report("configuration", server, f"{server}'s configuration test needs to write files", "not-checked")
+    elif any(each.subject == absent for each in needs.facts.unmet):
+        needs.file(absent)  # The server confirms that it needs this file.
     elif not (absent and needs.may_appear("file", absent)):
         needs.report("configuration", server, f"{server} rejects its configuration", output=error)
