@@ -19,7 +19,7 @@ REMEDIES = {
     "configuration": advise("Correct the configuration on that node"),
     "certificate": advise("Copy the certificate and its key from the active node"),
     "permission": advise("Give the file the same owner and mode as on the active node"),
-    "user": advise("Give the user the same UID on all nodes"),
+    "user": advise("Make sure that the user exists with the same UID on all nodes"),
     "port": advise("Stop that program, or move it to another port"),
     "secret": advise("Copy the secret from a node that has it", "cibsecret sync"),
 }

@@ -91,9 +91,7 @@ def _statement(
 
 
 def _located(reason: FailoverReason, nodes: Sequence[str]) -> str:
-    """Return a reason's text with the nodes or the primitive that it concerns, unless they are evident."""
-    if reason.kind in ("probe", "failure"):
-        return f"for {reason.resource}, {reason.text}"
-    if reason.kind in ("node", "ban") or set(reason.nodes).issuperset(nodes):
+    """Return a reason's text with the nodes that it concerns, unless they are evident."""
+    if reason.kind in ("node", "ban", "probe", "failure") or set(reason.nodes).issuperset(nodes):
         return reason.text
     return f"on {listed(list(reason.nodes))}, {reason.text}"

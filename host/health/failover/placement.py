@@ -72,7 +72,10 @@ class PlacementRules:
         advice = remedy(reason, next(banned, primitive).base_id)
         if reason.constraint in self._dynamic:
             advice = advise("Check the node attributes that the constraint tests", "crm_mon -1A")
-        return FailoverReason("blocks", _KINDS.get(reason.kind, "failure"), cause(reason, name), name, advice)
+        kind, text = _KINDS.get(reason.kind, "failure"), cause(reason, name)
+        if kind in ("probe", "failure") and reason.kind != "migration-threshold":  # which names the primitive
+            text = f"for {name}, {text}"
+        return FailoverReason("blocks", kind, text, name, advice)
 
     def _promotion_reasons(self, primitive: Resource, node: Node) -> list[FailoverReason] | None:
         top, name = primitive.outermost(), primitive.role_object().base_id
