@@ -62,7 +62,9 @@ class PlacementRules:
             return None
         if is_promoted and not found:
             return self._promotion_reasons(primitive, node)
-        return [self._described(primitive, each) for each in found]
+        # Each instance of a clone records the same ban.
+        distinct = {(each.kind, each.constraint): each for each in found}
+        return [self._described(primitive, each) for each in distinct.values()]
 
     def _described(self, primitive: Resource, reason: Reason) -> FailoverReason:
         name = primitive.base_id

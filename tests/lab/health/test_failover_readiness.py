@@ -127,7 +127,7 @@ def test_health_names_each_fault_of_the_passive_node(site):
         missed += [each.name for each in faults if not re.search(each.reported, found)]
         site.do("\n".join(each.repair for each in faults), "node2")
     assert missed == []
-    site.assert_ready_to_fail_over()
+    assert "no reset of node1 by fence-node1" in str(site.assert_ready_to_fail_over())
 
     # The simulator has no system interface, so a script reports each node's own BMC. The addresses are swapped.
     for node, address in zip(BOARDS, reversed(BOARDS.values()), strict=True):
@@ -137,11 +137,10 @@ def test_health_names_each_fault_of_the_passive_node(site):
     site.everywhere("rm /dev/ipmi0 /usr/local/bin/ipmitool")
 
     # The verdict was true: node2 takes over, and the reset verifies the device.
-    assert "no reset of node1 by fence-node1" in site.ask("crm cluster health")
-    assert "pinned would stay down" in site.ask("crm cluster fence-test --reset node1 -y", "node2")
-    site.do("crm -w resource stop pinned; crm cluster fence-test --reset node1 -y", "node2")
+    site.do("systemctl disable heartbeat", "node1")
+    assert "lose pinned on node1" in site.do("crm -F cluster fence-test --reset node1", "node2")
     after = json.loads(site.ask("crm cluster health --json 2>/dev/null", "node2"))
-    assert {each["service"]: each["active"] for each in after["failover"]} == {
+    assert {each["service"]: each["active"] for each in after["failover"] if each["service"] != "pinned"} == {
         name: ["node2"] for name in (*ready, "database")
     }
     assert [each["facts"]["nodes"] for each in after["findings"] if "never-reset" in each["code"]] == [["node2"]]
