@@ -142,7 +142,8 @@ def sbd_pair(deadtime_s: int, engine: Engine | None = None, commands: Path = COM
         lab.boot()
         pair.settle()
         for name in NODES:
-            pair.run("sh /lab/devices", name)
+            # If the host has crmsh, its profile would replace the default timeouts.
+            pair.run("sh /lab/devices; [ ! -d /etc/crm ] || mount -t tmpfs none /etc/crm", name)
         pair.run(f"dd if=/dev/zero of={DISK} bs=1M count=1 conv=fsync; crm cluster init sbd -y -s {DISK}")
         pair.run(f"crm configure load update - <<END\n{_SERVICE}END")
         pair.settle()
