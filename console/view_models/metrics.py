@@ -207,7 +207,10 @@ def _services(status: ClusterStatus) -> Iterator[str]:
 
 def _health(snapshot: Snapshot) -> Iterator[str]:
     findings = [] if snapshot.contact is not None and snapshot.contact.is_lost else snapshot.findings
-    checks = check_results(findings)
+    # Alert rules treat `not-run` as a fault, so a check that only reports its permanent limits has no samples.
+    limited = {each.check for each in findings if each.level != WELL}
+    limited -= {each.check for each in findings if each.is_notable}
+    checks = [each for each in check_results(findings) if each.name not in limited]
     results = (
         ({"check": each.name, "result": result}, str(int(result == each.result)))
         for each in checks

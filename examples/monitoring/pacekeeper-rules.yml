@@ -114,11 +114,10 @@ groups:
           summary: "{{ $labels.code }}{{ with $labels.resource }} for {{ . }}{{ end }}{{ with $labels.node }} on {{ . }}{{ end }}"
           description: "Run 'crm cluster health' for the cause and advice."
 
-      # The two excluded checks report permanent limits, such as files on unmounted shared storage.
       - alert: PacekeeperHealthCheckNotRun
         expr: |
           max by (job, check) (
-            pacekeeper_health_check{result="not-run", check!~"failover|fence-targets"}
+            pacekeeper_health_check{result="not-run"}
             and on (job, instance) ha_cluster_scrape_success{collector="pacemaker"} == 1
           ) == 1
         for: 1h

@@ -10,8 +10,6 @@ tests:
         values: 1+0x70
       - series: 'pacekeeper_service_failover{job="pacekeeper",instance="n1",service="web",state="blocked"}'
         values: 1+0x70
-      - series: 'pacekeeper_health_check{job="pacekeeper",instance="n1",check="failover",result="not-run"}'
-        values: 1+0x70
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 70m

@@ -12,7 +12,7 @@ from console.cluster_snapshot import Snapshot
 from manage.common.suggested_fix import advise
 from manage.status.background_health_results import not_run
 from manage.status.failover_readiness import FailoverReason, ServiceFailover
-from manage.status.health_finding import WRONG, Finding
+from manage.status.health_finding import NEVER_RESET, UNSEEN, WRONG, Finding
 from tests.unit.console.clusters import AT, HEALTHY
 from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import Person, at_night
@@ -45,9 +45,12 @@ def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monke
         assert {"name": "surroundings", "result": "fail", "checked_at": AT} in health["checks"]
         assert '{check="surroundings",result="fail"} 1' in (await person.browser.get("/metrics")).text
 
-        here.controller.checked = [not_run("the process failed")]
+        here.controller.checked = [not_run("the process failed"), Finding.of(UNSEEN, NEVER_RESET, "never reset")]
         assert "Cluster is healthy" not in await says_soon(person, "some checks were not run")
-        assert '{check="surroundings",result="not-run"} 1' in (await person.browser.get("/metrics")).text
+        metrics = (await person.browser.get("/metrics")).text
+        assert '{check="surroundings",result="not-run"} 1' in metrics
+        assert NEVER_RESET in metrics
+        assert 'check="fence-targets"' not in metrics
 
     at_night(tmp_path, HEALTHY, play)
 
