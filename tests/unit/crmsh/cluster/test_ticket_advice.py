@@ -28,4 +28,4 @@ def test_the_printed_command_lets_the_resource_start(steps, expected, tmp_path):
     assert not run(cib, command, force=expected == "grant").failed  # A grant asks for confirmation.
 
     assert destinations_of(cib.read_bytes(), "db") == ["alpha"]
-    assert "east" not in run(cib, "cluster health").out
+    assert "east" not in run(cib, "cluster health").out.replace("at least", "")
