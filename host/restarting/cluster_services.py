@@ -81,6 +81,8 @@ class ClusterServices(Struct, frozen=True):
     """Receives the results of each command that ran on named nodes."""
     show_local: Callable[[str], None]
     """Receives the output of each step on this machine."""
+    caller: Path
+    """The path of the running program."""
 
     def start_or_stop(self, action: str, nodes: list[str]) -> None:
         """Perform the action `start` or `stop`."""
@@ -188,7 +190,7 @@ class ClusterServices(Struct, frozen=True):
 
     def _heartbeat(self, *arguments: str) -> None:
         """Run the `heartbeat` command, preferring the one installed next to this program over the one in PATH."""
-        beside = Path(sys.argv[0]).absolute().with_name("heartbeat")
+        beside = self.caller.absolute().with_name("heartbeat")
         program = str(beside) if beside.is_file() else shutil.which("heartbeat")
         command = (
             [program, *arguments] if program else [sys.executable, "-m", entry_points.HEARTBEAT_COMMAND, *arguments]

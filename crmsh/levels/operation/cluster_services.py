@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from functools import partial
+from pathlib import Path
 
 from msgspec import Struct
 
@@ -57,7 +59,7 @@ def selected_nodes(session: ShellSession, arguments: list[str]) -> list[str]:
 
 
 def _services(session: ShellSession) -> ClusterServices:
-    return ClusterServices(session, partial(_print_results, session), session.out)
+    return ClusterServices(session, partial(_print_results, session), session.out, Path(sys.argv[0]))
 
 
 def _print_results(session: ShellSession, results: list[NodeResult]) -> None:

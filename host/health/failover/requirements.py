@@ -69,7 +69,7 @@ class Requirements:
         """Require an executable, given by its path or its name. Return whether it was found."""
         if os.path.isabs(name) and not self.is_visible(name):
             return False
-        if shutil.which(name, path=f"{SYSTEM_PATH}:{os.environ.get('PATH', '')}"):
+        if shutil.which(name, path=SYSTEM_PATH) or shutil.which(name):
             return True
         text = f"{name} is not {'executable' if os.path.exists(name) else 'installed'}"
         (self.missing if os.path.isabs(name) else self.report)("program", name, text, certainty)
