@@ -66,7 +66,8 @@ def test_every_long_option_that_a_cluster_or_console_command_parses_is_described
     source = "".join(path.read_text() for path in files)
     without_other_programs = re.sub(r"\b(_run_here|run_on|outputs)\(.*", "", source)
     parsed = set(re.findall(r'"(--[a-z-]+)"', without_other_programs))
-    assert parsed - known == {"--step", "--now"}  # an internal option, and an option of systemctl
+    assert parsed
+    assert parsed <= known
 
 
 def test_each_description_belongs_to_a_command_and_each_object_type_has_one():
