@@ -1,5 +1,6 @@
 """A restart is checked first, and ends when the nodes have rejoined."""
 
+from pathlib import Path
 from types import SimpleNamespace
 
 from host.corosync import service_control
@@ -46,5 +47,7 @@ def test_corosync_stop_does_not_open_the_connection_of_the_session(make_nodes, m
     nodes, steps = make_nodes(engine="corosync"), []
     nodes.on(" stop$", "heartbeat")
     monkeypatch.setattr(service_control, "stop", lambda: steps.append("corosync"))
-    ClusterServices(SimpleNamespace(force=False, backend=None), print, steps.append).start_or_stop("stop", [])
+    ClusterServices(SimpleNamespace(force=False, backend=None), print, steps.append, Path("crm")).start_or_stop(
+        "stop", []
+    )
     assert steps == ["heartbeat", "corosync"]
