@@ -68,6 +68,7 @@ def follow(site: Site, told: Page) -> None:
         site.everywhere(commands, site.names if nodes == "each" else site.names[:1])
     said = site.do(f"{told.command} 2>&1")
     assert "WARNING" not in said, said
+    site.settle()  # `wait_running` also accepts a pending start.
 
 
 def client(site: Site, line: str) -> str:
