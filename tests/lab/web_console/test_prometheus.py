@@ -113,6 +113,10 @@ def test_alerts_and_dashboard():
         lab.fencing_refused = ""
         lab.wait_for("the alerts are resolved", lambda: not firing() & {"FencingFailed", "ServiceDown"})
 
+        # With node1 down, another node loss would cost the quorum.
+        node.run(["crm", "configure", "property", "health-check-interval=10s"])
+        expect("FailoverBlocked")
+
         lab["node2"].run(["heartbeat", "stop"])
         expect("QuorumLost", "ControllerDown")
         node.run(["heartbeat", "stop"])
