@@ -11,7 +11,7 @@ from manage.actions.procedure import ProcedureError
 
 
 class MigrationSummary(Struct, frozen=True):
-    """What a migration keeps and changes, as lines for the user."""
+    """The settings that a migration keeps and changes, as lines for the user."""
 
     migrated: tuple[str, ...]
     warnings: tuple[str, ...]

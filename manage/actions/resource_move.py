@@ -39,7 +39,7 @@ class CompletedMove(Struct, frozen=True):
     moved: Constrained
     verdict: Verdict
     constraint: Remainder
-    """What became of the move's constraint."""
+    """Whether the move's constraint was removed, or why it remains."""
 
     @property
     def text(self) -> str:

@@ -66,7 +66,7 @@ _PROVIDES = {
     **dict.fromkeys(("LVM", "LVM-activate", "drbd", "iscsi", "Raid1", "mdraid", "crypt", "lvmlockd"), "device"),
     **dict.fromkeys(("vmac", "iface-vlan", "iface-bridge"), "interface"),
 }
-"""What each agent creates for later resources, apart from mounts. Any other agent may create anything."""
+"""The objects that each agent creates for later resources, apart from mounts. Other agents may create anything."""
 _BMC_DEVICES = ("/dev/ipmi0", "/dev/ipmi/0", "/dev/ipmidev/0")
 
 

@@ -43,7 +43,7 @@ _NOT_SIMULATED = FailoverReason(
 
 
 class Observed(Struct, frozen=True):
-    """What is known about a running cluster beyond its CIB. All fields are empty for a CIB file."""
+    """The facts about a running cluster beyond its CIB. All fields are empty for a CIB file."""
 
     facts: Mapping[str, NodeFacts] = {}
     evidence: Evidence = Evidence()
