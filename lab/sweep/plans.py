@@ -73,6 +73,8 @@ _FINDINGS = (
     "group idle sparestandby w-pin",
     # The end of maintenance causes fencing.
     "primitive idle maint nodestop w-resume",
+    # The DC withholds the recovery until it has given up on the remote node.
+    "remote idle maint nodestop w-resume",
     # Management resumes before the cluster has noticed that a guest's daemon is back.
     "guest idle unmanage noderestart",
     # A refresh tries to connect to a guest whose daemon was stopped.

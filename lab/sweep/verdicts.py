@@ -120,7 +120,8 @@ class Waiting:
         site, oracle, console = case.site, case.oracle, case.site.console()
         assert console is not None
         was_idle, epoch = site.is_idle() and _is_observable(case), console.version()[:2]
-        preview = case.admin.preview(line, self.preview) if self.preview and was_idle else None
+        is_predictable = was_idle and not _is_reconnecting(case)
+        preview = case.admin.preview(line, self.preview) if self.preview and is_predictable else None
         before, failures = Reality(case), oracle.failed_operations
         oracle.interrupted.clear()
         succeeded = case.admin.crm(line, wait=not self.is_atomic)  # A move waits by itself.
@@ -168,6 +169,14 @@ def _subjects(action: str, name: str) -> set[str]:
     if action == "fence":
         return {name, VM} if name == REMOTE else {name}
     return set() if name in ("fence", REMOTE) else {subject_of(name.partition(":")[0])}
+
+
+def _is_reconnecting(case: Case) -> bool:
+    """Return whether the CIB shows an unreachable remote node as online. No preview can know if it returns in time."""
+    remote = case.site.machines.get(REMOTE)
+    states = case.site.select(f"../status/node_state[@uname='{REMOTE}'][@in_ccm]")
+    is_online = any(each.get("in_ccm") not in ("false", "0") for each in states)
+    return remote is not None and is_online and not case.site.is_reachable(remote)
 
 
 def _is_observable(case: Case) -> bool:

@@ -33,6 +33,8 @@ class Verdict(Struct, frozen=True):
     failed_monitors: list[str]
     is_pending: bool
     """Whether a resource may still come up without an administrator."""
+    is_changing: bool
+    """Whether actions for an affected service remain. An idle DC may be withholding them."""
     unserved: list[str]
     """The states of the affected services that are down or waiting, for any reason."""
     others: list[str]
@@ -70,6 +72,7 @@ def judge(before: ServiceStates, after: ServiceStates, goals: Sequence[Goal]) ->
         mishaps=list(dict.fromkeys(mishaps)),
         failed_monitors=[_describe(each) for each in failures if each.interval_ms],
         is_pending=any(each.pending for each in down) or any(awaits_score(before, after, goal) for goal in goals),
+        is_changing=any(each.state == "changing" for each in changed),
         unserved=[headline(each, after.at) for each in changed if each.state in ("down", "waits")],
         others=others,
     )
@@ -119,8 +122,9 @@ def _unmet(goal: Goal, before: ServiceStates, after: ServiceStates, down: list[D
         case Wanted.STARTED | Wanted.PROMOTED | Wanted.RESTARTED | Wanted.MOVED_TO | Wanted.MOVED_FROM:
             if not (parts := after.parts_of(name)):
                 yield _is_down(name, after)
+            is_up = any(map(after.serving.get, parts)) if goal.wanted is Wanted.MOVED_TO else after.running_on(name)
             for part in parts:
-                is_excused = bool(after.running_on(name)) and all(each.resource != part for each in down)
+                is_excused = bool(is_up) and all(each.resource != part for each in down)
                 yield from _unmet_by_part(goal, part, before, after, is_excused=is_excused)
 
 

@@ -39,13 +39,18 @@ class ChangeWatch:
         """Wait until the goals are reached or the cluster has given up. Raise ActionError if it does not become idle.
 
         Many agents request promotion only in a later monitor, so the wait can continue in an idle cluster: until
-        `limit_s`, or by default for a grace period.
+        `limit_s`, or by default for a grace period. The DC is also idle while it withholds actions, for example until
+        it has reconnected to a remote node. Those actions get GRACE_S.
         """
-        began, grace_end = time.monotonic(), None
+        began, grace_end, withheld_end = time.monotonic(), None, 0.0
         deadline = began + (WAIT_LIMIT_MS / 1000 if limit_s is None else limit_s)
         while True:
             self.wait_until_idle(on_progress, max(deadline - time.monotonic(), POLL_S))
             data, verdict = self._backend.read(), self.verdict(goals)
+            if verdict.is_changing:
+                withheld_end = withheld_end or min(deadline, time.monotonic() + GRACE_S)
+                if self._await_update(data, withheld_end):
+                    continue
             if verdict.is_reached or not verdict.is_pending:
                 return verdict
             is_first = grace_end is None

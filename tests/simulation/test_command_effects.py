@@ -287,3 +287,14 @@ def test_sweep_detects_an_outage_that_is_blamed_on_an_earlier_standby(monkeypatc
 def test_sweep_detects_a_constraint_of_a_failed_move(monkeypatch):
     monkeypatch.setattr("manage.actions.resource_move._undo", lambda *_: None)
     assert set(after("group idle badspare relocate").oracle.failures) == {Harm.LEFTOVER}
+
+
+def test_move_is_refused_while_a_stopped_node_keeps_the_promoted_role():
+    case = after("dependent idle maint nodestop")
+    assert "was not moved" in fails(case, "resource move {top} {spare}")
+
+
+def test_wait_includes_actions_that_the_dc_withholds_for_a_remote_node():
+    case = after("remote idle maint nodestop")
+    assert "r1 was fenced" in fails(case, "maintenance off", wait=True)
+    assert nodes(case) == ["b"]
