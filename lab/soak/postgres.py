@@ -16,7 +16,7 @@ class PostgresSession:
     """A PostgreSQL connection. Its methods raise OSError on a timeout or disconnection."""
 
     def __init__(self, host: str, timeout_s: float) -> None:
-        self._socket = socket.create_connection((host, PORT), timeout=timeout_s)
+        self._socket = self._connect((host, PORT), timeout_s)
         self._answers = self._socket.makefile("rb")
         try:
             options = struct.pack("!i", _PROTOCOL) + b"user\0postgres\0database\0postgres\0\0"
@@ -36,6 +36,9 @@ class PostgresSession:
         """End the session."""
         self._answers.close()
         self._socket.close()
+
+    def _connect(self, address: tuple[str, int], timeout_s: float) -> socket.socket:
+        return socket.create_connection(address, timeout=timeout_s)
 
     def _until_ready(self) -> list[list[str]]:
         rows: list[list[str]] = []

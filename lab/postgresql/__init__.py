@@ -1,0 +1,7 @@
+"""Runs replicated PostgreSQL in the lab. `python -m lab.postgresql` is its soak test.
+
+- `clients`: writes rows and inspects the servers with SQL alone, so it works with any cluster manager
+- `cluster`: a Pacekeeper cluster with fencing, and the database that the wizard creates
+- `machines`: firewall rules, disk snapshots and processes of the database nodes
+- `faults`, `soak`: the soak test's faults, and its rounds and checks
+"""
