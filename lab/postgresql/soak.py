@@ -1,0 +1,83 @@
+"""Plans and runs the rounds of the PostgreSQL soak test.
+
+A round injects one fault. It passes if no acknowledged row is lost, no two servers are primaries at the same time, and
+all nodes replicate again without a command.
+"""
+
+import random
+import shutil
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from lab.namespaces.fault_scheduling import GONE
+from lab.namespaces.lab import Lab, boottime
+from lab.namespaces.node import WaitTimeout
+from lab.postgresql.cluster import Database
+from lab.postgresql.faults import KINDS, Faults, NoReaction
+from lab.postgresql.machines import Firewall
+
+RECOVERY_S = 240.0
+
+
+class Round(NamedTuple):
+    """A planned fault. It does not depend on earlier rounds, so any subset of a plan can run alone."""
+
+    number: int
+    kind: str
+    seed: int
+
+
+class Outcome(NamedTuple):
+    """The result of a round."""
+
+    number: int
+    fault: str
+    rows: int
+    """The number of rows that were acknowledged during the round."""
+    gap_s: float
+    duration_s: float
+    failures: list[str]
+
+
+def plan(seed: int, count: int, kinds: Sequence[str] = tuple(KINDS)) -> list[Round]:
+    """Return `count` rounds. Each kind of fault occurs once before any kind is repeated."""
+    rng = random.Random(seed)
+    rounds: list[Round] = []
+    while len(rounds) < count:
+        for kind in rng.sample(kinds, len(kinds)):
+            rounds.append(Round(len(rounds) + 1, kind, rng.getrandbits(32)))
+    return rounds[:count]
+
+
+def run(database: Database, rounds: Iterable[Round]) -> Iterator[Outcome]:
+    """Yield the outcome of each round, up to and including the first that fails."""
+    lab, clients = database.lab, database.clients
+    firewall = Firewall(lab)
+    primary = database.wait_until_redundant(RECOVERY_S)
+    for each in rounds:
+        since, earlier_rows = boottime(), len(clients.commits)
+        fault, failures = each.kind, []
+        try:
+            fault = KINDS[each.kind](Faults(database, firewall, primary, random.Random(each.seed)))
+            firewall.clear()
+            for node in lab.nodes.values():
+                node.ensure_on()
+            primary = database.wait_until_redundant(RECOVERY_S)
+        except (NoReaction, WaitTimeout) as error:
+            failures.append(str(error))
+        failures += database.violations()
+        rows = len(clients.commits) - earlier_rows
+        yield Outcome(each.number, fault, rows, clients.longest_gap_s(since), boottime() - since, failures)
+        if failures:
+            return
+
+
+def save_logs(lab: Lab, directory: Path) -> None:
+    """Copy the logs, the status and the CIB of each node."""
+    for name, node in lab.nodes.items():
+        shutil.copytree(node.file("/var/log"), directory / name, dirs_exist_ok=True)
+        for file, command in (("status.txt", ["crm_mon", "-1rfA"]), ("cib.xml", ["cibadmin", "--query"])):
+            with suppress(*GONE):
+                (directory / name / file).write_text(node.run(command, timeout=30).stdout)
