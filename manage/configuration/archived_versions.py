@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 
 from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib, archived
-from cib.tree.xml import parse_xml
+from cib.tree.xml import Element, MalformedXml, parse_xml
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
@@ -48,6 +49,29 @@ def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
         between = WorkingCopy.between(*(parse_xml(Path(each.path).read_bytes()) for each in (older, newer)))
         found.append(Checkpoint(number, older.version, older.written, tuple(touched_names(between))))
     return found
+
+
+def author_of_change(name: str, base: Element, current: Element, directory: Path) -> str:
+    """Return when and by whom an object was last changed between two versions of the CIB, or "" if that is unknown."""
+    commits = int(current.get("epoch", "0")) - int(base.get("epoch", "0"))
+    if commits == 1:
+        return _author(current)
+    with suppress(OSError, MalformedXml):
+        versions = (parse_xml(Path(each.path).read_bytes()) for each in archived(directory)[: max(commits + 1, 0)])
+        expected = current
+        for newer, older in pairwise(versions):
+            # The archive may belong to another cluster, or lack the commits of a time when this node was down.
+            if _author(newer) != _author(expected) or int(newer.get("epoch", "0")) != int(older.get("epoch", "0")) + 1:
+                break
+            if name in touched_names(WorkingCopy.between(older, newer)):
+                return _author(newer)
+            expected = older
+    return ""
+
+
+def _author(cib: Element) -> str:
+    words = (("by", "update-user"), ("on", "update-origin"), ("with", "update-client"), ("at", "cib-last-written"))
+    return " ".join(f"{word} {cib.get(name)}" for word, name in words if cib.get(name))
 
 
 def load_version(copy: WorkingCopy, version: ArchivedCib) -> list[str]:

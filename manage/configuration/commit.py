@@ -54,10 +54,10 @@ def touched_names(copy: WorkingCopy) -> list[str]:
 
 
 def _all(root: Element) -> dict[tuple[str, str], str]:
-    return {(kind_of(e), object_id(e)): _own_text(e) for e in objects_of(root)}
+    return {(kind_of(e), object_id(e)): own_text(e) for e in objects_of(root)}
 
 
-def _own_text(element: Element) -> str:
+def own_text(element: Element) -> str:
     """Serialise a configuration object for comparison, keeping only the IDs of its member resources.
 
     An edit to a member therefore does not count as a change to its group or clone.
