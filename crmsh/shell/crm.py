@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Iterator
 from contextlib import redirect_stdout, suppress
 from typing import TYPE_CHECKING
 
@@ -13,6 +14,7 @@ from crmsh.invocation.preferences import load as load_preferences
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.invocation.tool_runner import INTERRUPTED
 from crmsh.levels.framework.command_framework import CHANGE_OPTIONS, Quit, ShellSession
+from crmsh.levels.framework.command_lookup import find
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.signal_exit import exit_on_signal
@@ -29,15 +31,17 @@ from manage.language.word_splitting import quote
 
 if TYPE_CHECKING:
     from crmsh.invocation import json_output
-    from crmsh.shell import completion, editor_temp_files, interactive
+    from crmsh.shell import atomic_script, completion, editor_temp_files, interactive
 else:
     json_output = on_demand("crmsh.invocation.json_output")
+    atomic_script = on_demand("crmsh.shell.atomic_script")
     completion = on_demand("crmsh.shell.completion")
     interactive = on_demand("crmsh.shell.interactive")
     editor_temp_files = on_demand("crmsh.shell.editor_temp_files")
 
 OPTIONS = (
     Option("file", ("-f", "--file"), "read commands from FILE (- is standard input)", REQUIRED, "FILE"),
+    Option("atomic", ("--atomic",), "commit all configuration changes of a script, or none if a line fails"),
     Option("cib", ("-c", "--cib"), "start in the shadow CIB NAME", REQUIRED, "NAME"),
     Option("display", ("-D", "--display"), "output style: plain, color, color-always or uppercase", REQUIRED, "STYLE"),
     Option("force", ("-F", "--force"), "answer yes to every question, skip safety checks and commit despite errors"),
@@ -98,6 +102,8 @@ def main(argv: list[str] | None = None) -> int:
     try:
         if given.has("json") and (given.has("file") or not words):
             raise UsageError(_ONE_COMMAND)
+        if given.has("atomic") and not _is_script(given, words):
+            raise UsageError("--atomic needs a script: use 'crm --atomic configure <FILE' or 'crm --atomic -f FILE'")
         session = _open_session(given)
     except UsageError as error:
         return _usage_error(error, as_json=given.has("json"))
@@ -115,6 +121,12 @@ def main(argv: list[str] | None = None) -> int:
     except BrokenPipeError:
         return _broken_pipe()
     return code
+
+
+def _is_script(given: Parsed, words: list[str]) -> bool:
+    """Return whether all commands come from a file or a pipe, so that the command line names at most a level."""
+    names = [word for word in words if word not in CHANGE_OPTIONS]
+    return find(ROOT, names).place == len(names) and (given.has("file") or not sys.stdin.isatty())
 
 
 def _usage_error(error: UsageError, *, as_json: bool) -> int:
@@ -155,6 +167,7 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
             session.info(sentence)
     if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
         return 1
+    session.atomic = given.has("atomic")
     if given.has("file"):
         return _run_file(session, given.get("file"), words)
     if words:
@@ -301,19 +314,28 @@ def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
         return 2
     if words and not run_line(session, _line_of(session, words)):
         return 1
-    return _run_stream(session, text)
+    run = atomic_script.run_atomically if session.atomic else _run_script
+    run(session, _script_lines(session, text))
+    session.out_stream.flush()
+    return 1 if session.failed else session.exit_code
 
 
-def _run_stream(session: ShellSession, text: str) -> int:
+def _script_lines(session: ShellSession, text: str) -> Iterator[str]:
+    """Yield the commands of a script, keeping the session's line number up to date."""
+    echo = _Echo(session, text.splitlines() if session.echo else [])
+    for number, line in logical_lines(text.removeprefix("\ufeff")):
+        echo.up_to(number)
+        session.line_number = number
+        yield line
+
+
+def _run_script(session: ShellSession, lines: Iterator[str]) -> None:
     """Run a crm script line by line, continuing after errors.
 
     Stop if a command that selects a CIB fails, because the following lines would change the wrong CIB.
     """
-    echo = _Echo(session, text.splitlines() if session.echo else [])
     try:
-        for number, line in logical_lines(text.removeprefix("\ufeff")):
-            echo.up_to(number)
-            session.line_number = number
+        for line in lines:
             if not run_line(session, line) and _chooses_cib(session, line):
                 session.error(
                     "the script was aborted, because its remaining commands were meant for a shadow CIB "
@@ -326,8 +348,6 @@ def _run_stream(session: ShellSession, text: str) -> int:
     except Quit:
         pass
     leave_all(session)
-    session.out_stream.flush()
-    return 1 if session.failed else session.exit_code
 
 
 def _chooses_cib(session: ShellSession, line: str) -> bool:

@@ -156,11 +156,7 @@ def erase(session: ShellSession, arguments: list[str]) -> None:
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
     """Discard the pending changes and reload the configuration."""
-    if (
-        session.has_copy
-        and session.copy.changed
-        and not session.confirm("All pending changes will be discarded. Continue?", True)
-    ):
+    if session.has_changes and not session.confirm("All pending changes will be discarded. Continue?", True):
         return
     session.drop_copy()
 
@@ -170,8 +166,10 @@ def leave(session: ShellSession) -> None:
 
     If an earlier commit was rejected, only an interactive session tries again.
     """
+    if session.atomic:
+        return
     refused = session.has_copy and session.copy.was_refused and not session.interactive
-    if not session.has_copy or not session.copy.changed or refused:
+    if not session.has_changes or refused:
         session.drop_copy()
     else:
         configure_commit.on_leaving(session)

@@ -15,6 +15,7 @@ from manage.configuration.advised_timeouts import (
     apply_advised_timeouts,
     operation_timeouts,
 )
+from manage.configuration.conflict_resolution import rebase
 from manage.configuration.graphviz_output import dot_of
 from manage.configuration.predicted_actions import (
     actions_of,
@@ -25,6 +26,8 @@ from manage.configuration.predicted_actions import (
     scores_of,
 )
 from manage.configuration.properties import PROPERTY_DEFAULTS, naming_notice, property_value
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
 from manage.text_diff import configuration_differences
 
 
@@ -43,8 +46,13 @@ def show_changes(session: ShellSession, arguments: list[str]) -> None:
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
     """Explain where the scheduler would place a resource if the pending configuration changes were committed."""
-    found = placement_of(session.copy.document, *arguments)
+    found = placement_of(_on_current_cib(session).document, *arguments)
     session.report(found, "\n".join(found.lines))
+
+
+def _on_current_cib(session: ShellSession) -> WorkingCopy:
+    """Return the pending changes with the current status. At the prompt, a failover may have happened since."""
+    return rebase(session.copy, session.read_cib(), lambda _: "yours") if session.interactive else session.copy
 
 
 _PTEST_WORDS = ("scores", "utilization", "actions", "nograph")
@@ -56,13 +64,18 @@ def simulate(session: ShellSession, arguments: list[str]) -> None:
     unknown = next((word for word in arguments if word not in _PTEST_WORDS and word.strip("v")), "")
     if unknown:
         raise CommandError(f"ptest: unknown argument '{unknown}': expected {', '.join(_PTEST_WORDS)}")
-    copy = session.copy
+    copy = _on_current_cib(session)
+    loops = [each for each in verify(copy.document) if each.code == "constraint.loop"]
+    for loop in loops:
+        session.warning(loop.at(0).sentence())
     data = copy.document if session.status is None else Document.of(session.status.combined_with(copy.cib))
     if session.json:
         scores, utilization = "scores" in arguments, "utilization" in arguments
         session.report(prediction_of(data, operations="actions" in arguments, scores=scores, utilization=utilization))
         return
     lines = plan_of(data)
+    if loops and not lines and session.out_stream.isatty():
+        lines = ["nothing would be done now, but a resource in an ordering loop cannot start again once it stops"]
     session.out("\n".join(lines) if lines else "nothing would be done")
     for word, more in (("actions", actions_of), ("scores", scores_of), ("utilization", capacities_of)):
         if word in arguments:

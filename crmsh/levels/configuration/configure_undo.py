@@ -5,7 +5,9 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib
+from crmsh.levels.configuration.configure_commit import commit_implicitly
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.confirmations import is_attended
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
 from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
@@ -56,7 +58,10 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
             f"{each.number:>3}  version {each.version}{written}; the next commit changed: {listed or 'the CIB header'}"
         )
     session.report(Checkpoints(found), "\n".join(lines))
-    session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
+    if session.by_line:
+        session.info("'crm configure checkpoints NUMBER' restores a version. On a terminal, it asks first")
+    else:
+        session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
 
 
 def _versions() -> tuple[ArchivedCib, ...]:
@@ -64,6 +69,8 @@ def _versions() -> tuple[ArchivedCib, ...]:
 
 
 def _load_version(session: ShellSession, version: ArchivedCib) -> None:
+    if session.interactive:
+        session.require_no_changes()
     for warning in load_version(session.copy, version):
         session.warning(warning)
     session.print_notices()
@@ -73,6 +80,12 @@ def _load_version(session: ShellSession, version: ArchivedCib) -> None:
             "that the cluster maintains. Run 'crm configure checkpoints' to choose an earlier version"
         )
         return
-    session.info(
-        f"version {version.version} is now the working copy: run 'diff' to review it and 'commit' to restore it"
-    )
+    if session.by_line and not session.atomic:
+        commit_implicitly(session, f"Restore version {version.version}?" if is_attended(session) else "")
+        if not session.dry_run:
+            session.info(f"version {version.version} was restored")
+        return
+    session.needs_review = True
+    advice = "run 'diff' to review it and 'commit' to restore it"
+    outcome = advice if session.interactive else "it takes effect when the script commits or ends"
+    session.info(f"version {version.version} is now the working copy: {outcome}")

@@ -58,6 +58,10 @@ class CommandError(Failure):
         super().__init__(rc, text, details)
 
 
+class Cancelled(Exception):
+    """The user chose not to continue a command. The message is printed as information."""
+
+
 class Quit(Exception):
     """Raised by `quit` to end the shell."""
 
@@ -188,6 +192,12 @@ class ShellSession(Struct, eq=False):
     """With `crm --dry-run`: the changes that earlier commands would have made, by the name of the backend."""
     goals: list[Goal] = field(default_factory=list)
     """The states that the current command requests. With -w, the command fails unless they are reached."""
+    atomic: bool = False
+    """--atomic: the script commits once, at its end."""
+    omissions: list[str] = field(default_factory=list)
+    """Warnings about input that is missing from the pending changes, such as a line that the prompt rejected."""
+    needs_review: bool = False
+    """Whether the pending changes include some that the user did not type, such as a rollback."""
     _copy: WorkingCopy | None = None
     _read_at: float = 0.0
 
@@ -210,7 +220,7 @@ class ShellSession(Struct, eq=False):
     def prompt(self) -> str:
         """The prompt, such as `crm(live/node1)configure# `. A `*` before the `#` indicates pending changes."""
         names = "/".join(level.name for level in self.path[1:])
-        pending = "*" if self.has_copy and self.copy.changed else ""
+        pending = "*" if self.has_changes else ""
         return f"crm({self.backend.name}/{local_node_name()}){names}{pending}# "
 
     @property
@@ -300,12 +310,25 @@ class ShellSession(Struct, eq=False):
             return self.force or self.agree
         if not self.interactive or self.ask is None:
             return default
-        while True:
-            answer = self.ask(f"{question} (y/n) ").strip().lower()
-            if answer in ("y", "yes", "n", "no", ""):
-                return answer.startswith("y")
-            # The user may have typed the next command ahead. Treating it as "no" could discard changes.
-            self.err_stream.write("Please answer y or n; Enter alone means no.\n")
+        return self.choose(question, ("yes", "no"), "no") == "yes"
+
+    def choose(self, question: str, answers: tuple[str, ...], otherwise: str) -> str:
+        """Ask until the user types one of the answers or its first letter, and return that answer.
+
+        Return "" for Enter alone, whose meaning `otherwise` describes, or if the session cannot prompt.
+        """
+        shown = ("y", "n") if answers == ("yes", "no") else answers
+        while self.ask is not None:
+            try:
+                typed = self.ask(f"{question} ({'/'.join(shown)}) ").strip().lower()
+            except EOFError:
+                break
+            for answer in (*answers, ""):
+                if typed in (answer, answer[:1]):
+                    return answer
+            # The user may have typed the next command ahead.
+            self.err_stream.write(f"Please answer {' or '.join(shown)}; Enter alone means {otherwise}.\n")
+        return ""
 
     def enable_prompts(self) -> None:
         """Switch a session that runs a single command on a terminal to interactive mode."""
@@ -324,12 +347,28 @@ class ShellSession(Struct, eq=False):
         """The working copy of the configuration, read at the first use."""
         if self._copy is None:
             cib = self.read_cib()
-            self._copy = working_copy.WorkingCopy(cib, lambda resource: self._is_running(resource))
+            self._copy = working_copy.WorkingCopy(cib, self.is_running)
             self._read_at = monotonic()
         return self._copy
 
-    def _is_running(self, resource: str) -> bool:
-        return bool(queries.active_nodes(self.copy.base, resource))
+    def is_running(self, resource: str) -> bool:
+        """Return whether a resource is active. At the prompt, the working copy's status may be hours old."""
+        return bool(queries.active_nodes(self.read_cib() if self.interactive else self.copy.base, resource))
+
+    @property
+    def has_changes(self) -> bool:
+        """Whether the working copy has uncommitted changes."""
+        return self._copy is not None and self._copy.changed
+
+    @property
+    def is_editing(self) -> bool:
+        """Whether the session is in a level that collects changes for a commit."""
+        return any(level.on_leave is not None for level in self.path)
+
+    def require_no_changes(self) -> None:
+        """Raise CommandError if changes are pending. Call this before replacing the working copy."""
+        if self.has_changes:
+            raise CommandError("changes are pending: run 'commit' to apply them or 'refresh' to discard them first")
 
     @property
     def has_copy(self) -> bool:
@@ -351,6 +390,8 @@ class ShellSession(Struct, eq=False):
     def drop_copy(self) -> None:
         """Discard the working copy. The next use reloads it."""
         self._copy = None
+        if not self.backend.is_dry_run:  # `commit --dry-run` restores the working copy
+            self.omissions, self.needs_review = [], False
 
     def restore_copy(self, copy: WorkingCopy | None) -> None:
         """Restore an earlier working copy."""

@@ -18,6 +18,11 @@ def can_prompt(session: ShellSession) -> bool:
     return session.ask is not None
 
 
+def is_attended(session: ShellSession) -> bool:
+    """Return whether the session is the prompt or a single command on a terminal. A script file never is."""
+    return session.interactive or (session.is_single and not session.json and can_prompt(session))
+
+
 def with_confirmation_flags(run: Run) -> Run:
     """Wrap a command so that -y and -F are accepted at any position and apply only to that command."""
 

@@ -10,6 +10,7 @@ from cib.errors import CibError
 from crmsh.levels.framework.command_framework import (
     CHANGE_OPTIONS,
     DRY_RUN_OPTIONS,
+    Cancelled,
     Command,
     CommandError,
     Level,
@@ -49,6 +50,8 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
             run()
     except (Quit, BrokenPipeError):
         raise
+    except Cancelled as cancelled:
+        session.info(str(cancelled))
     except UnbalancedQuote as error:
         session.error(str(error), LanguageError("", "", line, error.column, error.column + 1).pointer())
     except LanguageError as error:
@@ -272,9 +275,9 @@ def _move(session: ShellSession, target: list[Level]) -> None:
     session.path[:] = target
 
 
-def leave_all(session: ShellSession) -> None:
-    """Leave all levels at the end of the session, which commits pending changes or asks about them."""
-    _guarded(session, "quit", lambda: _move(session, session.path[:1]))
+def leave_all(session: ShellSession) -> bool:
+    """Leave all levels, which commits pending changes or asks about them. Return whether that succeeded."""
+    return _guarded(session, "quit", lambda: _move(session, session.path[:1]))
 
 
 # Unsupported crmsh commands and their alternatives.

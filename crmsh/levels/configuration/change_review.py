@@ -1,0 +1,104 @@
+"""The dialogues before a commit: conflicts with other commits, and the review of a change."""
+
+from __future__ import annotations
+
+import shutil
+from textwrap import indent, wrap
+
+from cib.tree.xml import Element
+from crmsh.invocation.terminal_messages import has_colours
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.confirmations import is_attended
+from ipc.files.node_directories import NodeDirectories
+from manage.configuration.archived_versions import author_of_change
+from manage.configuration.conflict_resolution import ObjectConflict, conflicts_of, rebase
+from manage.configuration.show import text_of
+from manage.configuration.three_way_merge import MergeSide
+from manage.configuration.working_copy import WorkingCopy
+from manage.effects.affected_services import AffectedService
+from manage.text_diff import exact_differences
+
+_DIFF_COLOURS = {"+": "32", "-": "31", "@": "36"}
+_NAME_COLUMNS_MAX = 28
+
+
+def print_review(session: ShellSession, change: WorkingCopy, services: list[AffectedService] | None) -> None:
+    """Print the diff of a change, and the services that it affects."""
+    diff = exact_differences(change.base, change.cib, ("current", "after the commit"), session.obscured)
+    if has_colours(session.err_stream, session.display):
+        diff = [f"\x1b[{_DIFF_COLOURS.get(line[:1], '0')}m{line}\x1b[0m" for line in diff]
+    _print(session, [*diff, "", *_service_lines(services)])
+    if session.backend.is_filtered():
+        session.warning("ACLs hide part of the CIB from you, so the change may affect other services")
+
+
+def _service_lines(services: list[AffectedService] | None) -> list[str]:
+    if services is None:
+        return ["The effect on the services cannot be predicted, because the configuration is invalid."]
+    if not services:
+        return ["No service starts, stops or moves."]
+    width = min(max(len(each.name) for each in services), _NAME_COLUMNS_MAX)
+    columns, lines = max(shutil.get_terminal_size().columns - 1, 60), ["Affected services:"]
+    for each in services:
+        row = f"  {each.name:<{width}}  {each.summary}"
+        lines += wrap(row, columns, subsequent_indent=" " * (width + 4), break_on_hyphens=False)
+    return lines
+
+
+def can_resolve(session: ShellSession) -> bool:
+    """Return whether the user can be asked to resolve conflicts. -y, -n and -F never choose a version."""
+    return not (session.force or session.agree or session.decline) and is_attended(session)
+
+
+def resolve_conflicts(session: ShellSession) -> WorkingCopy | None:
+    """Return the pending changes on top of the current CIB, or None if they conflict and the user cannot be asked.
+
+    The user's choices become part of the session's working copy. Raises CommandError if the user cancels.
+    """
+    current, conflicts = session.read_cib(), list[ObjectConflict]()
+
+    def choose(conflict: ObjectConflict) -> MergeSide:
+        conflicts.append(conflict)
+        if not can_resolve(session):
+            return "theirs"
+        _print(session, _conflict_lines(session, conflict, current))
+        answer = session.choose(f"Which version of {conflict.name} do you keep?", ("mine", "theirs"), "cancel")
+        if not answer:
+            raise CommandError(f"not committed: the conflict in {conflict.name} is not resolved")
+        return "yours" if answer == "mine" else "theirs"
+
+    change = rebase(session.copy, current, choose)
+    if conflicts and not can_resolve(session):
+        return None
+    if conflicts:
+        change.note_step("all changes before the conflict")
+        session.restore_copy(change)
+        session.needs_review = True
+    return change
+
+
+def conflict_details(session: ShellSession) -> tuple[str, ...]:
+    """Return lines that show both versions of each conflicting object."""
+    current = session.read_cib()
+    conflicts = conflicts_of(session.copy, current)
+    return tuple(line for each in conflicts for line in _conflict_lines(session, each, current))
+
+
+def _conflict_lines(session: ShellSession, conflict: ObjectConflict, current: Element) -> list[str]:
+    archive = NodeDirectories.from_environment().cib
+    author = author_of_change(conflict.name, session.copy.base, current, archive) if session.backend.live else ""
+    theirs, mine = (
+        indent(text_of(session.copy, each, obscure=session.obscured) or "(removed)", "    ").splitlines()
+        for each in (conflict.theirs, conflict.yours)
+    )
+    return [
+        f"Conflict: {conflict.kind} {conflict.name} was also changed by another commit.",
+        f"  Theirs ({author}):" if author else "  Theirs:",
+        *theirs,
+        "  Mine (differs only in a masked value or an internal id):" if mine == theirs else "  Mine:",
+        *mine,
+    ]
+
+
+def _print(session: ShellSession, lines: list[str]) -> None:
+    session.err_stream.write("".join(f"{line}\n" for line in lines))

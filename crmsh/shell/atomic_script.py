@@ -1,0 +1,48 @@
+"""`crm --atomic`: run a script as one commit, which happens only if every line succeeds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+
+from crmsh.levels.framework.command_framework import Quit, ShellSession
+from crmsh.levels.framework.command_lookup import FoundCommand, find
+from crmsh.levels.framework.dispatch import run_line
+from crmsh.levels.framework.dry_run import has_side_effects
+from manage.language.word_splitting import quote, split_words
+
+_LEVELS = ("", "configure", "assist", "template", "options", "ra")
+"""The levels that have no immediate effect on the cluster, except for the commands that are marked so."""
+_EXCLUDED = ("apply", "recover", "redo", "refresh", "undo")
+"""The `configure` commands that commit, or whose meaning depends on an earlier `commit` having happened."""
+
+
+def run_atomically(session: ShellSession, lines: Iterable[str]) -> None:
+    """Run the lines up to the first failure. If none fails, commit with the arguments of their `commit` commands."""
+    arguments: list[str] = []
+    with suppress(Quit):
+        for line in lines:
+            words = [word.text for word in split_words(line, partial=True)]
+            found = find(session.path[-1], words)
+            name = found.command.name if found.command else ""
+            if (found.level.name, name) == ("configure", "commit") and words[found.place] == name:
+                arguments += words[found.place + 1 :]
+            elif _is_allowed(found):
+                run_line(session, line)
+            else:
+                command = f"{found.level.name} {name}".strip()
+                session.error(f"'{command}' cannot be part of one commit: run it separately, without --atomic")
+            if session.failed:
+                session.error("the script was stopped at this line, and nothing was committed")
+                return
+    del session.path[1:]
+    options_last = sorted(arguments, key=lambda word: word.startswith("-"))
+    run_line(session, " ".join(["configure", "commit", *map(quote, options_last)]))
+
+
+def _is_allowed(found: FoundCommand) -> bool:
+    level, command = found.level.name, found.command
+    if command is None:
+        return True
+    is_excluded = level not in _LEVELS or (level == "configure" and command.name in _EXCLUDED)
+    return not (is_excluded or command.changes or has_side_effects(level, command))
