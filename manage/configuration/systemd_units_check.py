@@ -35,6 +35,7 @@ _PACKAGED = {
     "pgsql": ("postgresql",),
     "pgsqlms": ("postgresql",),
     "postfix": ("postfix",),
+    "postgresql": ("postgresql",),
     "pound": ("pound",),
     "proftpd": ("proftpd",),
     "Pure-FTPd": ("pure-ftpd",),

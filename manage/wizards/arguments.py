@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import secrets
 import shlex
 from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace
 
 from cib.values.scalars import is_true
+from ipc.access.secret_files import MARK
 from ipc.system.linux_distribution import this_family
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.wizards.definition import NamedParameter, Preparation, Wizard, all_parameters, load
@@ -33,10 +35,15 @@ class FilledWizard:
     `texts` maps names such as `virtual-ip:ip` to their values.
     """
 
-    def __init__(self, wizard: Wizard, texts: dict[str, str], own: Values, parts: dict[str, Values]) -> None:
+    def __init__(
+        self, wizard: Wizard, texts: dict[str, str], own: Values, parts: dict[str, Values], *, uses_secrets: bool
+    ) -> None:
         self.wizard = wizard
         self.texts = texts
-        self._own = own
+        self.passwords = {name: secrets.token_hex(24) for name in wizard.secrets}
+        self.uses_secrets = uses_secrets
+        """Whether the configuration refers to cluster secrets instead of containing the generated passwords."""
+        self._own = own | {name: MARK if uses_secrets else value for name, value in self.passwords.items()}
         self._parts = parts
 
     def lines(self) -> str:
@@ -61,9 +68,14 @@ class FilledWizard:
         return [each for each in filled if each.commands]
 
     def warnings(self) -> list[str]:
-        """Return a warning for each recommended sub-wizard that the user left out."""
+        """Return a warning for each recommended sub-wizard that the user left out, and each password in the CIB."""
         left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
-        return [part.if_missing for part in left_out if part.if_missing]
+        return [part.if_missing for part in left_out if part.if_missing] + [
+            f"the generated {name} is stored in the CIB. To make it a cluster secret, run "
+            f"'crm resource secret {self.texts['id']} stash {name}' as root on a cluster member"
+            for name in self.passwords
+            if not self.uses_secrets
+        ]
 
     def _variables(self) -> dict[str, Value | Values]:
         return {**self._own, **{name.replace("-", "_"): values for name, values in self._parts.items()}}
@@ -108,10 +120,13 @@ def _missing(slot: NamedParameter) -> str:
     return f"{slot.name} is missing: {slot.parameter.summary} ({expected}){example_of(slot)}"
 
 
-def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> FilledWizard:
+def fill(
+    wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = (), *, uses_secrets: bool = False
+) -> FilledWizard:
     """Validate the values that the user gave to a wizard, and fill in the defaults.
 
     Raises WizardError with all problems found. Node names are checked against `nodes` if that list is available.
+    With `uses_secrets`, the caller must store the generated passwords (see `generated_secrets`).
     """
     all_slots = all_parameters(wizard)
     known = [slot.name for slot in all_slots]
@@ -137,4 +152,4 @@ def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) ->
         values[slot.parameter.name] = is_true(text) if text and slot.parameter.kind == "boolean" else text
     if problems:
         raise WizardError(problems)
-    return FilledWizard(wizard, texts, own, parts)
+    return FilledWizard(wizard, texts, own, parts, uses_secrets=uses_secrets)

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
+from ipc.system.linux_distribution import this_family
 from manage.actions.sbd import power_timeout_for_disks
 
 ROOT = Path("/")
@@ -22,6 +23,8 @@ def with_detected_values(wizard: str, given: Mapping[str, str]) -> dict[str, str
         found = {"power_timeout": str(power_timeout_for_disks(supplied.get("devices", "").split(",")))}
     elif wizard == "postgresql" and supplied.get("pgdata", "").startswith("/"):
         found = _detect_postgresql(supplied)
+    elif wizard == "postgresql-ha":
+        found = _existing_database(supplied) if "pgdata" in supplied else _new_database(supplied.get("id", "db"))
     elif wizard in ("aws-ip", "gcp-ip"):
         found = {"interface": _default_interface()}
     return {**given, **{name: text for name, text in found.items() if text and name not in supplied}}
@@ -49,6 +52,19 @@ def _detect_postgresql(supplied: Mapping[str, str]) -> dict[str, str]:
         "socketdir": sockets if sockets.startswith("/") else "/var/run/postgresql" if is_debian else "",
         "logfile": f"/var/log/postgresql/postgresql-{name}.log" if is_debian else "",
     }
+
+
+def _existing_database(supplied: Mapping[str, str]) -> dict[str, str]:
+    """Detect the configuration file and the port. The database keeps its own access rules."""
+    found = _detect_postgresql(supplied)
+    return {"config": found["config"], "port": found["pgport"]}
+
+
+def _new_database(name: str) -> dict[str, str]:
+    """Choose the data directory and the access rule. On Debian, the path selects the same version on all nodes."""
+    version = _VERSION.search(_debian_pgctl(Path("/"), ""))
+    home = "/var/lib/postgresql" if this_family().base == "Debian" else "/var/lib/pgsql"
+    return {"pgdata": str(Path(home, version[1] if version else "", name)), "hba": "host all all samenet scram-sha-256"}
 
 
 def _debian_config(data: Path) -> str:

@@ -76,6 +76,8 @@ class Wizard(Struct, frozen=True):
     packages: tuple[str, ...] = ()
     """The packages that each node needs, by the names that `Family.install` accepts."""
     preparations: tuple[Preparation, ...] = ()
+    secrets: tuple[str, ...] = ()
+    """The parameters of the resource `id` that get a random password. The template has a variable for each."""
 
 
 class NamedParameter(Struct, frozen=True):
@@ -123,6 +125,7 @@ def load(name: str) -> Wizard:
         table["configuration"],
         tuple(table.get("packages", ())),
         tuple(Preparation(**item) for item in table.get("preparations", ())),
+        tuple(table.get("secrets", ())),
     )
 
 

@@ -73,6 +73,7 @@ KINDS = {
     "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
     "path": ValueKind("an absolute path", lambda text: text.startswith("/")),
     "time": ValueKind("a duration such as 30s or 5min", _is_time),
+    "replication_mode": ValueKind("sync, strict or async", lambda text: text in ("sync", "strict", "async")),
     "boolean": ValueKind("yes or no", lambda text: is_true(text) or is_false(text)),
 }
 

@@ -22,10 +22,11 @@ from manage.configuration.sections import RESOURCES, kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
 from manage.effects.goals import Goal, Wanted
 from manage.wizards.apply import apply_wizard
-from manage.wizards.arguments import WizardError, fill, is_wanted, problem_of
+from manage.wizards.arguments import FilledWizard, WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
 from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
+from manage.wizards.generated_secrets import can_store_secrets, store_secrets
 
 if TYPE_CHECKING:
     from crmsh.levels.operation import cluster_health
@@ -73,15 +74,19 @@ def find_wizard(name: str) -> Wizard:
         raise CommandError(str(error)) from None
 
 
-def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str:
-    """Add the wizard's objects to a fresh working copy and return their text. Raise CommandError or LanguageError."""
+def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> tuple[FilledWizard, str]:
+    """Add the wizard's objects to a fresh working copy, and return the filled wizard and the objects' text.
+
+    Raise CommandError or LanguageError.
+    """
     session.drop_copy()
     with wizard_errors(wizard.name):
-        filled = fill(wizard, with_detected_values(wizard.name, given), session.copy.node_names())
+        values = with_detected_values(wizard.name, given)
+        filled = fill(wizard, values, session.copy.node_names(), uses_secrets=can_store_secrets(session.backend))
         apply_wizard(session.copy, filled)
     for doubt in filled.warnings():
         session.warning(doubt)
-    return text_of(session.copy, changed_objects(session.copy), session.style)
+    return filled, text_of(session.copy, changed_objects(session.copy), session.style)
 
 
 @contextmanager
@@ -100,7 +105,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
     """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
     wizard = find_wizard(arguments[0])
     try:
-        text = prepare(session, wizard, named_values(arguments[1:]))
+        _, text = prepare(session, wizard, named_values(arguments[1:]))
         if not session.json:
             session.out(text)
         errors = report_problems(session, since_base=True)
@@ -132,7 +137,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     wizard = find_wizard(name)
     given = _ask_for_missing(session, wizard, named_values(words))
     try:
-        text = prepare(session, wizard, given)
+        filled, text = prepare(session, wizard, given)
         if report_problems(session, since_base=True) and not force:
             raise CommandError("nothing was configured: fix the errors, or use force to commit despite them")
         if session.interactive and not session.dry_run:
@@ -145,6 +150,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
         made = _made(session)
         resources = (each for each in changed_objects(session.copy) if each.tag in RESOURCES)
         session.goals = [Goal(Wanted.AVAILABLE, object_id(each)) for each in resources]
+        store_secrets(session.backend, filled)
         write_copy(session, force)
         if not session.dry_run:
             session.info(f"configured: {made}")
@@ -224,11 +230,12 @@ def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     given = {name: _text(value) for name, value in request[2].items()}
     step = {"shortdesc": "Configure cluster resources"}
     try:
-        text = prepare(session, wizard, given)
+        filled, text = prepare(session, wizard, given)
         if report_problems(session, since_base=True):
             raise CommandError("this configuration has errors")
         if request[0] == "verify":
             return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": text}]
+        store_secrets(session.backend, filled)
         write_copy(session, session.force)
         return [{**step, "output": "", "rc": True}]
     finally:

@@ -137,6 +137,22 @@ def test_postgresql(site: Site) -> None:
     survives(site, "postgresql", lambda: sql("select number from orders") == "42\n", "postgresql")
 
 
+def test_replicated_postgresql(site: Site) -> None:
+    def sql(text: str) -> str:
+        return client(site, f"PGCONNECT_TIMEOUT=5 psql -Atq postgresql://shop:secret@{ADDRESS}/shop -c '{text}'")
+
+    follow(site, page("postgresql-ha", given={"node": "node2"}))
+    site.says("crm cluster health", "well   db is replicated from node2 to node1")
+    assert "lrm://" in site.do("cibadmin -Q -o resources; crm resource secret db check replication_password")
+    making = "create user shop password 'secret'; create database shop owner shop;"
+    site.do("cd /; runuser -u postgres -- psql -v ON_ERROR_STOP=1", "node2", stdin=making)
+    assert sql("create table orders as select 42 as number; select number from orders") == "42\n"
+    site.assert_ready_to_fail_over()
+    site.reboot("node2")
+    site.says("crm cluster health", "well   db is replicated from node1 to node2")
+    assert sql("select number from orders") == "42\n"
+
+
 def test_apache(site: Site) -> None:
     follow(site, page("apache", "configfile", "httpd", "port", "statusurl", "filesystem:device"))
     rotates(site, "web", "apache2", "/var/log/apache2/access.log", lambda word: get(site, f"/{word}"))

@@ -413,3 +413,24 @@ def test_kdump_is_rejected_without_a_fallback_device() -> None:
     with pytest.raises(WizardError, match="no fence device can fence n1 as a fallback if the first fencing level"):
         apply_wizard(copy, fill(load("kdump"), {}))
     assert copy.find("kdump") is None
+
+
+def test_only_a_new_replicated_database_gets_an_access_rule(tmp_path: Path, be_of: Callable[[str], None]) -> None:
+    be_of("debian")
+    for name, text in DEBIAN.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    new = autodetect.with_detected_values("postgresql-ha", {})
+    assert new == {"pgdata": "/var/lib/postgresql/15/db", "hba": "host all all samenet scram-sha-256"}
+    existing = autodetect.with_detected_values("postgresql-ha", {"pgdata": "/srv/shop"})
+    assert existing == {"pgdata": "/srv/shop", "port": "5433", "config": "/etc/postgresql/13/shop/postgresql.conf"}
+
+
+def test_a_generated_password_is_in_the_configuration_only_with_a_warning() -> None:
+    wizard, given = load("postgresql-ha"), {"node": "n1", "virtual-ip:ip": "192.0.2.30"}
+    plain, secret = fill(wizard, given), fill(wizard, given, uses_secrets=True)
+    assert plain.passwords != secret.passwords
+    assert plain.passwords["replication_password"] in plain.lines()
+    assert "crm resource secret db stash replication_password" in plain.warnings()[0]
+    assert secret.passwords["replication_password"] not in secret.lines()
+    assert ("lrm://" in secret.lines(), secret.warnings()) == (True, [])
