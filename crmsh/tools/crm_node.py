@@ -5,10 +5,13 @@ from __future__ import annotations
 import os
 import sys
 
+import msgspec
+
 from crmd.client import Client
 from crmd.messages import ClusterState
 from crmsh.invocation.cib_selection import acting_user, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
+from crmsh.tools.crm_node_state import read_state
 from crmsh.tools.xpath_queries import elements_at
 from ipc.text.integer_parsing import is_number
 from manage.actions.cleanup_targets import remove_node_everywhere
@@ -25,6 +28,13 @@ TOOL = Tool(
         Option("partition", ("-p", "--partition"), "print the members of this node's partition"),
         Option("quorum", ("-q", "--quorum"), "print 1 with quorum, else 0"),
         Option("name-for-id", ("-N", "--name-for-id"), "print the name of the node with this id", REQUIRED, "ID"),
+        Option(
+            "state",
+            ("--state",),
+            "print the membership and these comma-separated node attributes and properties as JSON",
+            REQUIRED,
+            "NAMES",
+        ),
         Option("remove", ("-R", "--remove"), "remove a node from the cluster (requires --force)", REQUIRED, "NAME"),
         Option("force", ("-f", "--force"), "confirm --remove"),
         Option("cluster", ("-C", "--corosync"), "ignored: ha.cf selects the cluster stack"),
@@ -32,7 +42,7 @@ TOOL = Tool(
     ),
     words=True,
 )
-COMMANDS = ("name", "cluster-id", "list", "partition", "quorum", "name-for-id", "remove")
+COMMANDS = ("name", "cluster-id", "list", "partition", "quorum", "name-for-id", "state", "remove")
 NO_SUCH, UNSAFE = 105, 107
 
 
@@ -55,6 +65,9 @@ def _answer(call: ToolCall) -> int:
     if command == "remove":
         return _remove(call)
     with Client.connect(user=acting_user()) as client:
+        if command == "state":
+            call.write(msgspec.json.encode(read_state(client, given.get("state").split(","))).decode() + "\n")
+            return 0
         state = client.state()
         if command == "quorum":
             call.root.add("cluster-info", quorum=state.quorate)

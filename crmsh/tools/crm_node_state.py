@@ -1,0 +1,51 @@
+"""`crm_node --state`: the membership and selected attributes, for agents that coordinate their instances."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from cib.tree.xml import Element
+from cib.values.scalars import is_false
+from crmd.client import Client
+from crmsh.tools.xpath_queries import elements_at
+from ocf.lib.cluster_state import ClusterState, NodeState
+
+_FENCING_OPTIONS = ("fencing-enabled", "stonith-enabled")
+
+
+def read_state(client: Client, names: Collection[str]) -> ClusterState:
+    """Return the membership, and the node attributes and cluster properties with the given names."""
+    before = client.state()
+    (options,) = elements_at(client, "/cib/configuration/crm_config", "crm_config")
+    configured = {each.get("uname", ""): each for each in elements_at(client, "/cib/configuration/nodes/node", "node")}
+    rows = elements_at(client, "/cib/status/node_state", "node_state", no_children=True)
+    statuses = {each.get("uname", ""): dict(each.items()) for each in rows}
+    sets = elements_at(client, "/cib/status/node_state/transient_attributes", "transient_attributes")
+    transient = {each.get("id"): each for each in sets}
+    nodes = {}
+    for name in sorted({*configured, *statuses, *before.members}):
+        entry, status = configured.get(name), statuses.get(name, {})
+        is_remote = status.get("remote_node") == "true" or (entry is not None and entry.get("type") == "remote")
+        is_up = not is_false(status.get("in_ccm", "0"))
+        is_present = is_up if is_remote else name in before.members
+        nodes[name] = NodeState(
+            is_present=is_present,
+            has_joined=is_present and (is_remote or status.get("join") == "member"),
+            is_down=not is_present and not is_up and status.get("expected") == "down",
+            is_remote=is_remote,
+            attributes=_values(entry, names) | _values(transient.get(status.get("id")), names),
+        )
+    fencing = _values(options, _FENCING_OPTIONS).values()
+    return ClusterState(
+        view=before.view if client.state().view == before.view else 0,
+        is_quorate=before.quorate,
+        accepts_changes=before.config_writes,
+        has_fencing=not fencing or not all(map(is_false, fencing)),
+        nodes=nodes,
+        properties=_values(options, names),
+    )
+
+
+def _values(holder: Element | None, names: Collection[str]) -> dict[str, str]:
+    pairs = () if holder is None else holder.iter("nvpair")
+    return {name: pair.get("value", "") for pair in pairs if (name := pair.get("name", "")) in names}
