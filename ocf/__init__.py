@@ -4,7 +4,7 @@ Each module listed in `PROVIDERS` is an ordinary OCF agent (`python -m ocf.IPadd
 module's `AGENT` in a preloaded process, so that an operation takes only milliseconds.
 
 The modules `agent`, `page_check`, `processes`, `promotion` and `state_file` are the public toolkit. Internal support
-code is in `ocf.lib`.
+code is in `ocf.lib` and `ocf.postgres`.
 """
 
 PROVIDERS = {
@@ -28,6 +28,7 @@ PROVIDERS = {
     "nfsserver": "heartbeat",
     "nginx": "heartbeat",
     "ping": "pacemaker",
+    "postgresql": "heartbeat",
     "remote": "pacemaker",
     "routing": "heartbeat",
     "track": "heartbeat",

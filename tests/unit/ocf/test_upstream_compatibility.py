@@ -10,7 +10,7 @@ import pytest
 from ocf import PROVIDERS
 from tests.lab.agent_room import UPSTREAM as OCF_ROOT
 
-WITHOUT_UPSTREAM = ("ipvs", "routing", "track", "vmac")
+WITHOUT_UPSTREAM = ("ipvs", "postgresql", "routing", "track", "vmac")
 OTHER_DEFAULTS = {"check_link_status", "lvs_ipv6_addrlabel", "httpd"}
 """The first two keep the behaviour of released clusters. Upstream's nginx agent declares Apache's path."""
 

@@ -1,0 +1,219 @@
+"""Promotes an instance, and maintains the primary's role, slots, wait set and record."""
+
+import hashlib
+import time
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from ocf.agent import Exit, fail
+from ocf.postgres import sync_rules
+from ocf.postgres.instance import Instance
+from ocf.postgres.promotion_rules import HOLDER_SCORE, NEVER, PRIMARY_SCORE, after_promotion
+from ocf.postgres.queries import PrimaryStatus, QueryError
+from ocf.postgres.records import Position, Record, Report, State, slot_name
+from ocf.postgres.server import wait_until
+from ocf.postgres.sync_rules import Mode, SetStandbyNames, Situation, TakeBarrier, WriteRecord
+
+_RECORD_S = 15.0
+"""How long a promotion tries to write the record. The fencing of a lost node may be waiting for this action."""
+_STEPS = 16
+"""The most steps in one action. The next monitor continues."""
+_RETRY_S = 0.05
+_CHECKPOINT_S = 1.0
+_LEAVING_S = 10.0
+"""How long a standby stays out of the wait set after its stop was announced."""
+
+
+def promote(instance: Instance) -> None:
+    """Make the instance the primary. Raise AgentError unless it is known to hold every acknowledged commit."""
+    memory, server = instance.memory, instance.server
+    if not memory.expects_server:
+        instance.check_stopped_data()
+    instance.data.set_lineage(_record_promotion(instance).lineage)
+    _leave_recovery(instance)
+    if instance.config.has_raised_limits():  # Only a primary can start with lower values.
+        server.stop(instance.remaining_s / 2)
+        instance.adjust_limits({})
+        server.launch()
+    server.wait_until_ready(instance.remaining_s)
+    if not server.postmaster():
+        fail(Exit.GENERIC, server.exit_reason())
+    instance.publish(Report(State.PRIMARY, memory.token), PRIMARY_SCORE)
+
+
+def _record_promotion(instance: Instance) -> Record:
+    cluster, deadline = instance.cluster, time.monotonic() + _RECORD_S
+    while True:
+        error = "the cluster's state is not available"
+        if instance.refresh():
+            token, report = instance.memory.token, cluster.reports.get(instance.node)
+            verdict = instance.verdict(report if report and report.token == token else Report(State.STARTING, token))
+            if verdict.score == NEVER:
+                cluster.set_score(instance.node, NEVER)
+                fail(Exit.GENERIC, f"not promoted: {verdict.reason or 'the instance may lack acknowledged commits'}")
+            record = after_promotion(cluster.record, instance.node, token, instance.data.system_id())
+            if not (error := cluster.write_record(record)):
+                return record
+        if time.monotonic() > deadline:
+            fail(Exit.GENERIC, f"cannot record the promotion: {error}")
+        time.sleep(4 * _RETRY_S)
+
+
+def _leave_recovery(instance: Instance) -> None:
+    memory, server, data = instance.memory, instance.server, instance.data
+
+    def has_ended() -> bool:
+        if data.is_standby():
+            server.request_promotion()
+        return not server.postmaster() or (not data.is_standby() and data.is_in_production())
+
+    while True:
+        if not server.postmaster():
+            instance.launch_standby()
+        memory.is_promoted, memory.waits_since, memory.role_digest, memory.leaving = True, None, "", {}
+        instance.save()
+        instance.config.write_primary_role(sync_rules.standby_names((), Mode(instance.call.text("mode"))))
+        server.reload()
+        if not wait_until(has_ended, instance.remaining_s - 1):
+            fail(Exit.GENERIC, "PostgreSQL is still replaying WAL. Increase the timeout of the promote operation")
+        instance.installation.remove(data.path / "promote")
+        if server.postmaster():
+            return
+        # The server exits if the remaining WAL raises a setting such as max_connections.
+        if data.primary_limits() == memory.primary_limits:
+            fail(Exit.GENERIC, server.exit_reason())
+
+
+def demote(instance: Instance) -> None:
+    """Shut the primary down, which sends all WAL to the standbys. The next monitor starts the server as a standby."""
+    if instance.server.postmaster():
+        with suppress(QueryError):  # Clients can still write during this checkpoint, which shortens the final one.
+            instance.queries.checkpoint(min(15, instance.remaining_s / 4))
+    instance.stop_server()
+
+
+def maintain(instance: Instance) -> None:
+    """Check the primary and bring its replication up to date. Raises QueryError and AgentError."""
+    has_state = instance.refresh()
+    status = instance.queries.primary_status()
+    if not has_state:
+        return
+    report = Report(State.PRIMARY, instance.memory.token)
+    _update_wait_set(instance, status)
+    _update_scores(instance)
+    try:
+        instance.apply_parameters()
+        _update_role(instance)
+        _update_slots(instance, status)
+        if status.checkpoint_timeline != status.timeline:  # pg_rewind reads the timeline of the last checkpoint.
+            instance.queries.checkpoint(_CHECKPOINT_S)
+    except (QueryError, OSError) as error:
+        instance.notes.append(f"cannot configure the primary: {error}")
+    if status.pending_restart:
+        instance.notes.append(f"restart pending for {', '.join(status.pending_restart)}")
+    instance.publish(report, PRIMARY_SCORE)
+
+
+def _update_wait_set(instance: Instance, status: PrimaryStatus) -> None:
+    is_final, barrier = False, None
+    for _ in range(_STEPS):
+        match sync_rules.next_step(replace(_situation(instance, status), is_final=is_final, barrier=barrier)):
+            case None:
+                break
+            case WriteRecord(record):
+                if error := instance.cluster.write_record(record):
+                    instance.notes.append(f"cannot change the synchronous standbys: {error}")
+                    break
+                is_final = True
+                continue
+            case SetStandbyNames(value):
+                if not status.standby_names or not value:
+                    instance.memory.waits_since = None
+                    instance.save()
+                instance.config.write_main()
+                instance.config.write_primary_role(value)
+                instance.server.reload()
+                barrier = None
+            case TakeBarrier():
+                if (barrier := _take_barrier(instance, status)) is None:
+                    break
+            case _:
+                time.sleep(_RETRY_S)
+        status = instance.queries.primary_status()
+    if status.standby_names == sync_rules.BLOCK_COMMITS:
+        instance.notes.append("commits are blocked until a standby is in sync")
+
+
+def _situation(instance: Instance, status: PrimaryStatus) -> Situation:
+    cluster, memory = instance.cluster, instance.memory
+    leaving = {node for node, since in memory.leaving.items() if time.monotonic() < since + _LEAVING_S}
+    return Situation(
+        node=instance.node,
+        token=memory.token,
+        mode=Mode(instance.call.text("mode")),
+        max_lag=instance.call.number("max_lag_mb") << 20,
+        position=Position(status.timeline, status.flushed),
+        standby_names=status.standby_names,
+        slots=status.slots,
+        nodes=cluster.state.nodes,
+        available=cluster.present - leaving,
+        reports=cluster.reports,
+        record=_own_record(instance, status),
+    )
+
+
+def _own_record(instance: Instance, status: PrimaryStatus) -> Record:
+    """Return the record to build on, even if it was deleted or reverted. Raise AgentError if it has a later primary."""
+    record, lineage, system_id = instance.cluster.record, instance.data.lineage() or 0, instance.data.system_id()
+    if record is None or record.system_id != system_id or record.lineage < lineage:
+        generation = record.generation if record else 0
+        return Record(generation=generation, system_id=system_id, primary=instance.node, holders={}, lineage=lineage)
+    if (record.lineage, record.floor.timeline) > (lineage, status.timeline):
+        instance.cluster.set_score(instance.node, NEVER)
+        fail(Exit.FAILED_PROMOTED, f"the instance on {record.primary} was promoted after this one")
+    return record
+
+
+def _take_barrier(instance: Instance, status: PrimaryStatus) -> int | None:
+    """Return an LSN after which all commits wait for the wait set, or None if that is not yet certain."""
+    memory = instance.memory
+    if instance.config.write_primary_role(status.standby_names):  # An interrupted action left another value.
+        instance.server.reload()
+        memory.waits_since = None
+        return None
+    if memory.waits_since is None:
+        memory.waits_since = status.inserted
+    if status.checkpoint_start < memory.waits_since:
+        instance.queries.checkpoint(_CHECKPOINT_S)
+    status = instance.queries.primary_status()
+    # The status reads its fields in no defined order, so the position needs a later query.
+    return instance.queries.primary_status().flushed if status.checkpoint_start >= memory.waits_since else None
+
+
+def _update_scores(instance: Instance) -> None:
+    """Set the standbys' scores. A running standby would do so only at its next monitor, and a stopped one never."""
+    record = instance.cluster.record
+    for node, report in instance.cluster.reports.items():
+        if record is not None and node != instance.node:
+            instance.cluster.set_score(node, HOLDER_SCORE if record.vouches_for(node, report.token) else NEVER)
+
+
+def _update_role(instance: Instance) -> None:
+    digest = hashlib.sha256((instance.memory.token + instance.call.text("replication_password")).encode()).hexdigest()
+    if digest != instance.memory.role_digest:
+        instance.queries.ensure_role()
+        instance.memory.role_digest = digest
+
+
+def _update_slots(instance: Instance, status: PrimaryStatus) -> None:
+    """Keep a slot for each node with an instance and each absent member. A lost slot is renewed when it is needed."""
+    nodes = {name: node for name, node in instance.cluster.state.nodes.items() if name != instance.node}
+    reports = {name: report for name, report in instance.cluster.reports.items() if name in nodes}
+    active = {slot_name(name) for name, each in reports.items() if each.state not in (State.STOPPED, State.REFUSED)}
+    absent = {name for name, node in nodes.items() if not node.is_present and not node.is_remote}
+    wanted = set(map(slot_name, absent | reports.keys()))
+    known = set(map(slot_name, nodes))
+    dropped = {name for name, slot in status.slots.items() if name not in known or (slot.is_lost and name in active)}
+    if dropped or wanted - status.slots.keys():
+        instance.queries.change_slots(dropped, wanted)

@@ -1,0 +1,215 @@
+"""The agent's SQL, for the local server and for the primary."""
+
+import hashlib
+import hmac
+import os
+import socket
+from base64 import b64encode
+from collections.abc import Iterable
+
+import msgspec
+from msgspec import Struct
+
+from ocf.postgres.config_text import format_conninfo
+from ocf.postgres.installation import Installation
+from ocf.postgres.records import SLOT_PREFIX
+from ocf.postgres.sync_rules import Slot
+
+_REACH_S = 0.5
+"""The time to reach the primary's port. It is short, because a promotion waits for a running monitor."""
+_BAD_CONNECTION = 2
+"""An exit code of psql."""
+_SCRAM_ITERATIONS = 4096
+_SESSION = (
+    "-c synchronous_commit=local -c search_path=pg_catalog -c default_transaction_read_only=off "
+    r"-c default_transaction_isolation=read\ committed -c statement_timeout=15s"
+)
+_TIMELINE = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
+_PENDING = "array(select name from pg_settings where pending_restart) as pending_restart"
+_OWN_SLOTS = f"slot_type = 'physical' and starts_with(slot_name, '{SLOT_PREFIX}')"
+_REWIND_FUNCTIONS = (
+    "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), pg_read_binary_file(text), "
+    "pg_read_binary_file(text, bigint, bigint, boolean)"
+)
+
+
+class QueryError(Exception):
+    """A connection or a statement failed."""
+
+    def __init__(self, text: str, *, is_connection_error: bool = True) -> None:
+        super().__init__(text)
+        self.is_connection_error = is_connection_error
+
+
+class PrimaryStatus(Struct, frozen=True):
+    """The state of the local primary."""
+
+    timeline: int
+    flushed: int
+    inserted: int
+    checkpoint_start: int
+    checkpoint_timeline: int
+    standby_names: str
+    slots: dict[str, Slot]
+    pending_restart: list[str]
+
+
+_PRIMARY_STATUS = f"""
+    select {_TIMELINE} as timeline, pg_current_wal_flush_lsn() - '0/0' as flushed,
+        pg_current_wal_insert_lsn() - '0/0' as inserted, redo_lsn - '0/0' as checkpoint_start,
+        timeline_id as checkpoint_timeline, current_setting('synchronous_standby_names') as standby_names, {_PENDING},
+        (select coalesce(json_object_agg(slot_name, json_build_object(
+                'is_connected', pid is not null, 'flushed', coalesce(flush_lsn, restart_lsn, '0/0') - '0/0',
+                'priority', coalesce(sync_priority, 0), 'is_lost', restart_lsn is null or wal_status = 'lost')), '{{}}')
+            from pg_replication_slots left join pg_stat_replication
+                on pid = active_pid and application_name = slot_name and flush_lsn is not null
+            where {_OWN_SLOTS}) as slots
+    from pg_control_checkpoint()"""
+
+
+class StandbyStatus(Struct, frozen=True):
+    """The state of the local standby."""
+
+    is_drained: bool
+    """Whether recovery has replayed all local WAL."""
+    replayed: int
+    is_paused: bool
+    sender: str | None
+    timeline: int | None
+    """The timeline that is being received."""
+    slots: list[str]
+    pending_restart: list[str]
+
+
+_STANDBY_STATUS = f"""
+    select exists(select from pg_stat_activity where backend_type = 'startup'
+            and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')) as is_drained,
+        pg_last_wal_replay_lsn() - '0/0' as replayed, pg_is_wal_replay_paused() as is_paused,
+        sender_host as sender, received_tli as timeline, {_PENDING},
+        array(select slot_name from pg_replication_slots where {_OWN_SLOTS}) as slots
+    from (select) as one_row left join pg_stat_wal_receiver on status = 'streaming'"""
+
+
+class SourceStatus(Struct, frozen=True):
+    """The state of the primary, as a standby queries it before a repair."""
+
+    system_id: str
+    timeline: int
+    flushed: int
+    checkpoint_timeline: int
+    history: str
+    oldest_segment: str
+    """The name of the oldest WAL file, without its timeline."""
+    segment_bytes: int
+    segments: int
+    slots: list[str]
+
+    def segment_start(self, name: str) -> int:
+        """Return the first LSN of a WAL file."""
+        return (int(name[-16:-8], 16) << 32) + int(name[-8:], 16) * self.segment_bytes
+
+
+_SOURCE_STATUS = f"""
+    select system_identifier::text as system_id, timeline, pg_current_wal_flush_lsn() - '0/0' as flushed,
+        timeline_id as checkpoint_timeline, oldest_segment, segments, bytes_per_wal_segment as segment_bytes,
+        coalesce(encode(pg_read_binary_file('pg_wal/' || upper(lpad(to_hex(timeline), 8, '0')) || '.history',
+            0, 10000000, true), 'escape'), '') as history,
+        array(select slot_name from pg_replication_slots where {_OWN_SLOTS} and not active) as slots
+    from pg_control_system(), pg_control_checkpoint(), pg_control_init(), (select {_TIMELINE} as timeline) as own,
+        (select min(substr(name, 9) collate "C") as oldest_segment, count(*) as segments
+            from pg_ls_dir('pg_wal', true, false) as name where name ~ '^[0-9A-F]{{24}}$') as files"""
+
+
+class Queries:
+    """Runs SQL through `psql`. Methods raise QueryError."""
+
+    def __init__(self, installation: Installation) -> None:
+        self._installation = installation
+        self._call = installation.call
+
+    def primary_status(self) -> PrimaryStatus:
+        """Query the local primary."""
+        return msgspec.json.decode(self._run(_as_json(_PRIMARY_STATUS)), type=PrimaryStatus)
+
+    def standby_status(self) -> StandbyStatus:
+        """Query the local standby."""
+        return msgspec.json.decode(self._run(_as_json(_STANDBY_STATUS)), type=StandbyStatus)
+
+    def source_status(self, host: str) -> SourceStatus:
+        """Query the primary on another node."""
+        port = self._call.number("port")
+        try:
+            socket.create_connection((host, port), _REACH_S).close()
+        except (OSError, UnicodeError) as error:
+            raise QueryError(f"cannot connect to {host} port {port}: {error}") from None
+        return msgspec.json.decode(self._run(_as_json(_SOURCE_STATUS), host), type=SourceStatus)
+
+    def source_bytes(self, host: str) -> int:
+        """Return the size of all databases on another node."""
+        return int(self._run("select sum(pg_database_size(oid)) from pg_database", host))
+
+    def is_answering(self) -> bool:
+        """Return whether the local server responds at all, if only to reject a connection."""
+        return self._installation.run("pg_isready", "--timeout=10", "-d", self.conninfo()).returncode in (0, 1)
+
+    def hba_error(self) -> str:
+        """Return the first error in the pg_hba.conf on disk, or ""."""
+        error = "coalesce(error, 'invalid rule')"
+        return self._run(f"select {error} from pg_hba_file_rules where error is not null or type is null limit 1")
+
+    def checkpoint(self, limit_s: float) -> None:
+        """Request an immediate checkpoint. It continues in the background after `limit_s`."""
+        self._run(f"set statement_timeout = {int(limit_s * 1000)};\n\\set ON_ERROR_STOP off\ncheckpoint")
+
+    def change_slots(self, dropped: Iterable[str], created: Iterable[str] = ()) -> None:
+        """Drop replication slots unless they are in use, and then create the missing ones."""
+        self._run(f"""
+            select pg_drop_replication_slot(slot_name) from pg_replication_slots
+                where not active and slot_name = any('{{{",".join(dropped)}}}');
+            select pg_create_physical_replication_slot(wanted, true) from unnest('{{{",".join(created)}}}'::name[])
+                as wanted where wanted not in (select slot_name from pg_replication_slots)""")
+
+    def ensure_role(self) -> None:
+        """Create or update the role that standbys use for streaming, cloning and rewinding."""
+        role, verifier = self._call.text("replication_user"), _scram_verifier(self._call.text("replication_password"))
+        self._run(f"""
+            begin;
+            select 'create role "{role}"' where to_regrole('"{role}"') is null \\gexec
+            alter role "{role}" login replication password '{verifier}';
+            grant connect on database postgres to "{role}";
+            grant pg_read_all_stats to "{role}";
+            grant execute on function {_REWIND_FUNCTIONS} to "{role}";
+            commit""")
+
+    def conninfo(self, host: str = "") -> str:
+        """Return the connection string for another node, or by default for the local server."""
+        call = self._call
+        common = format_conninfo(port=call.number("port"), dbname="postgres")
+        if not host:
+            return f"{common} {format_conninfo(host=call.text('socketdir'), user=call.text('user'))}"
+        timeouts = "connect_timeout=5 keepalives_idle=5 keepalives_interval=2 keepalives_count=5 tcp_user_timeout=15000"
+        return f"{common} {format_conninfo(host=host, user=call.text('replication_user'))} {timeouts}"
+
+    def _run(self, sql: str, host: str = "") -> str:
+        variables = {"PGOPTIONS": _SESSION, "PGAPPNAME": "pacekeeper agent"}
+        if host:
+            variables["PGPASSWORD"] = self._call.text("replication_password")
+        arguments = ("-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", self.conninfo(host))
+        done = self._installation.run("psql", *arguments, stdin=sql, variables=variables)
+        if done.returncode:
+            text = done.stderr.partition("\n")[0].removeprefix("psql: error: ")
+            raise QueryError(text, is_connection_error=done.returncode == _BAD_CONNECTION)
+        return done.stdout.strip()
+
+
+def _as_json(query: str) -> str:
+    return f"select to_json(result) from ({query}) as result"
+
+
+def _scram_verifier(password: str) -> str:
+    """Hash a password as in RFC 5803, so that the server cannot log it with the statement."""
+    salt = os.urandom(16)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, _SCRAM_ITERATIONS)
+    stored_key = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
+    parts = (b64encode(each).decode() for each in (salt, stored_key, hmac.digest(salted, b"Server Key", "sha256")))
+    return "SCRAM-SHA-256${}:{}${}:{}".format(_SCRAM_ITERATIONS, *parts)

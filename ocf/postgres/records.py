@@ -1,0 +1,190 @@
+"""The replication record and the instances' reports, and their text in the CIB.
+
+Both are written as `key=value` words. Unknown keys are ignored, so that later versions can add some.
+"""
+
+import re
+from enum import StrEnum
+from typing import NamedTuple
+from zlib import crc32
+
+from msgspec import Struct
+
+from ipc.bundle_mounts import REPLICATION
+
+SLOT_PREFIX = "pacekeeper_"
+
+
+class Position(NamedTuple):
+    """A place in the WAL."""
+
+    timeline: int
+    lsn: int
+
+    def __str__(self) -> str:
+        return f"{self.timeline}:{self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X}"
+
+
+class State(StrEnum):
+    """The condition of an instance."""
+
+    PRIMARY = "primary"
+    STREAMING = "streaming"
+    STANDBY = "standby"
+    """The server accepts queries, but receives no WAL."""
+    STARTING = "starting"
+    EMPTY = "empty"
+    """The instance has no usable data."""
+    INITIALIZING = "initializing"
+    CLONING = "cloning"
+    REWINDING = "rewinding"
+    REFUSED = "refused"
+    """The data directory contains something other than this database."""
+    STOPPED = "stopped"
+
+
+class Record(Struct, frozen=True, kw_only=True):
+    """The cluster's durable knowledge of which instances hold every acknowledged commit."""
+
+    generation: int
+    """Increases with each write."""
+    system_id: str
+    primary: str
+    holders: dict[str, str]
+    """The token of the primary and of each standby that is in sync, by node."""
+    revoked: tuple[str, ...] = ()
+    """Former holders whose removal may not be final."""
+    floor: Position = Position(0, 0)
+    """A position that the primary has reached."""
+    lineage: int = 0
+    """The number of forced promotions."""
+    forced_from: int = 0
+    """The timeline of the instance that was last promoted by force, before that promotion."""
+
+    @property
+    def listed(self) -> set[str]:
+        """The holders and the revoked nodes."""
+        return {*self.holders, *self.revoked}
+
+    def vouches_for(self, node: str, token: str) -> bool:
+        """Return whether an instance is a holder whose data cannot have been replaced since it was recorded."""
+        return bool(token) and self.holders.get(node) == token
+
+    def __str__(self) -> str:
+        return _words(
+            generation=self.generation,
+            primary=self.primary,
+            holders=",".join(f"{node}:{token}" for node, token in sorted(self.holders.items())),
+            revoked=",".join(self.revoked),
+            floor=self.floor,
+            system=self.system_id,
+            lineage=self.lineage or None,
+            forced_from=self.forced_from or None,
+        )
+
+
+class Report(Struct, frozen=True):
+    """The state that an instance publishes."""
+
+    state: State
+    token: str = ""
+    timeline: int = 0
+    """The timeline that a streaming standby receives."""
+    position: Position | None = None
+    """The end of the instance's WAL. It is reported only while there is no primary, with the following fields."""
+    generation: int = 0
+    """The generation of the record when the position was read."""
+    system_id: str = ""
+    lineage: int | None = None
+    """The lineage of the data, or None if the agent has never replicated it."""
+
+    def __str__(self) -> str:
+        return _words(
+            state=self.state,
+            token=self.token,
+            timeline=self.timeline or None,
+            position=self.position,
+            generation=self.generation or None,
+            system=self.system_id,
+            lineage=self.lineage,
+        )
+
+
+def record_name(resource: str) -> str:
+    """Return the name of the cluster property that holds a primitive's record."""
+    return resource + REPLICATION
+
+
+def record_set_name(resource: str) -> str:
+    """Return the ID of the property set in which a primitive's record is created."""
+    return f"{resource}-replication-record"
+
+
+def report_name(resource: str) -> str:
+    """Return the name of the node attribute that holds an instance's report."""
+    return f"{resource}-state"
+
+
+def note_name(resource: str) -> str:
+    """Return the name of the node attribute that describes an instance's progress or problem to people."""
+    return f"{resource}-note"
+
+
+def slot_name(node: str) -> str:
+    """Return a node's replication slot, which is also its application name. A checksum keeps altered names distinct."""
+    plain = re.sub(r"[^a-z0-9]", "_", node.lower())[:40]
+    return SLOT_PREFIX + (plain if plain == node else f"{plain}_{crc32(node.encode()):08x}")
+
+
+def parse_lsn(text: str) -> int:
+    """Parse an LSN such as `0/16B3748`. Raises ValueError."""
+    high, low = text.split("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def parse_record(text: str) -> Record | None:
+    """Parse a record. Return None if the text is empty or invalid."""
+    fields = _fields(text)
+    try:
+        return Record(
+            generation=int(fields["generation"]),
+            system_id=fields["system"],
+            primary=fields["primary"],
+            holders=dict(each.rsplit(":", 1) for each in fields["holders"].split(",")),
+            revoked=tuple(filter(None, fields.get("revoked", "").split(","))),
+            floor=_position(fields["floor"]),
+            lineage=int(fields.get("lineage", 0)),
+            forced_from=int(fields.get("forced_from", 0)),
+        )
+    except (KeyError, ValueError):
+        return None
+
+
+def parse_report(text: str) -> Report | None:
+    """Parse a report. Return None if the text is empty or invalid."""
+    fields = _fields(text)
+    try:
+        return Report(
+            state=State(fields["state"]),
+            token=fields.get("token", ""),
+            timeline=int(fields.get("timeline", 0)),
+            position=_position(fields["position"]) if "position" in fields else None,
+            generation=int(fields.get("generation", 0)),
+            system_id=fields.get("system", ""),
+            lineage=int(fields["lineage"]) if "lineage" in fields else None,
+        )
+    except (KeyError, ValueError):
+        return None
+
+
+def _position(text: str) -> Position:
+    timeline, lsn = text.split(":")
+    return Position(int(timeline), parse_lsn(lsn))
+
+
+def _fields(text: str) -> dict[str, str]:
+    return dict(word.split("=", 1) for word in text.split() if "=" in word)
+
+
+def _words(**fields: object) -> str:
+    return " ".join(f"{key}={value}" for key, value in fields.items() if value not in (None, ""))

@@ -1,0 +1,133 @@
+"""Runs `initdb`, `pg_basebackup` and `pg_rewind` in the background.
+
+A job records its progress in names beside the data directory, so it can be interrupted at any point:
+
+- `PGDATA.partial`: an incomplete new directory, which the next job discards.
+- `PGDATA.complete`: a finished new directory that has not yet replaced the old one.
+- `PGDATA.rewinding`: marks the data directory as unusable.
+- `PGDATA.rewound`: marks a rewound directory whose server has not yet reached a consistent state.
+"""
+
+import os
+import re
+import shutil
+import signal
+import time
+
+from ocf import processes
+from ocf.agent import Exit, fail
+from ocf.postgres.data_directory import DataDirectory
+from ocf.postgres.installation import Installation
+from ocf.postgres.records import State
+from ocf.postgres.repair_rules import space_shortage
+from ocf.postgres.server import find_processes, process_file
+
+_FINISH = 'mv -T "$1.partial" "$1.complete"'
+_SCRIPTS = {
+    State.INITIALIZING: f"""
+        rm -rf "$1.partial"
+        initdb -D "$1.partial" --data-checksums --encoding=UTF8 --locale=C.UTF-8 \
+            --auth-local=peer --auth-host=scram-sha-256 --no-instructions
+        {_FINISH}""",
+    State.CLONING: f"""
+        rm -rf "$1.partial"
+        pg_basebackup -D "$1.partial" -d "$2" --slot="$3" --checkpoint=fast --progress --no-password --no-manifest
+        {_FINISH}""",
+    # Most failures already occur in the dry run, which leaves the directory usable.
+    State.REWINDING: """
+        pg_rewind -D "$1" --source-server="$2" --no-ensure-shutdown --progress --dry-run
+        touch "$1.rewinding"
+        sync "$1.rewinding" "$1/.."
+        pg_rewind -D "$1" --source-server="$2" --no-ensure-shutdown --progress
+        mv "$1.rewinding" "$1.rewound"
+        sync "$1/.." """,
+}
+_DIRECTORY_VARIABLE, _KIND_VARIABLE = "PACEKEEPER_REPAIR_DIRECTORY", "PACEKEEPER_REPAIR"
+_KILL_S = 10.0
+
+
+class RepairJobs:
+    """The background job of one data directory. Its processes are recognised by their environment."""
+
+    def __init__(self, installation: Installation, data: DataDirectory) -> None:
+        self._installation = installation
+        self._data = data
+        self._log, self._partial, self._complete, self._rewinding, self._rewound = map(
+            installation.sibling, ("repair.log", "partial", "complete", "rewinding", "rewound")
+        )
+
+    def running(self) -> State | None:
+        """Return the kind of the running job."""
+        variables = {line for each in self._processes() for line in process_file(each.pid, "environ").split("\0")}
+        return next((kind for kind in _SCRIPTS if f"{_KIND_VARIABLE}={kind}" in variables), None)
+
+    def _processes(self) -> list[processes.Process]:
+        mark = f"{_DIRECTORY_VARIABLE}={self._data.path}\0"
+        return find_processes(lambda pid: mark in process_file(pid, "environ"))
+
+    def obstacle(self, kind: State, copied_bytes: int) -> str:
+        """Return the reason why a job that copies this much cannot run, or ""."""
+        path = self._data.path
+        with self._installation.as_owner():
+            if not os.access(path.parent, os.W_OK, effective_ids=True):
+                return f"user {self._installation.owner.pw_name} needs write access to {path.parent}"
+            if kind is State.REWINDING:
+                return space_shortage(copied_bytes, shutil.disk_usage(path / "pg_wal").free)
+            if path.is_mount():
+                return f"{path} is a mount point. Use a subdirectory as pgdata"
+            reclaimed = sum(each.lstat().st_size for each in self._partial.rglob("*"))
+        shortage = space_shortage(copied_bytes, shutil.disk_usage(path.parent).free + reclaimed)
+        return shortage and f"{shortage} in {path.parent}"
+
+    def start(self, kind: State, source: str = "", slot: str = "") -> None:
+        """Start a job. `source` is the primary's connection string. The server must be stopped."""
+        variables = {
+            _DIRECTORY_VARIABLE: str(self._data.path),
+            _KIND_VARIABLE: kind.value,
+            "PGPASSWORD": self._installation.call.text("replication_password"),
+        }
+        self._installation.remove(self._log)
+        command = ["sh", "-ec", _SCRIPTS[kind], "sh", str(self._data.path), source, slot]
+        self._installation.spawn(command, self._log, variables)
+
+    def stop(self) -> None:
+        """End the running job. Raise AgentError if a process survives."""
+        while found := self._processes():
+            if left := processes.end(found, [(signal.SIGKILL, _KILL_S)]):
+                fail(Exit.GENERIC, f"process {left[0].pid}, which repairs {self._data.path}, survived SIGKILL")
+
+    def progress(self) -> str:
+        """Describe how much the running job has copied."""
+        found = re.findall(r"/(\d+) kB \((\d+)%\)", "\n".join(self._installation.last_lines(self._log)))
+        return f"{found[-1][1]}% of {int(found[-1][0]) >> 10} MB" if found else "preparing"
+
+    def error(self) -> str:
+        """Return the error of the last job, or "" if it reported none."""
+        return next((line for line in self._installation.last_lines(self._log) if ": error: " in line), "")
+
+    def install_new_directory(self) -> None:
+        """Put a finished directory in place, if there is one. A data directory with content is renamed and kept."""
+        if not self._complete.exists():
+            return
+        with self._installation.as_owner():
+            if not self._data.is_empty():
+                self._data.path.rename(self._installation.sibling(time.strftime("old-%Y%m%d-%H%M%S")))
+            self._rewinding.unlink(missing_ok=True)
+            self._rewound.unlink(missing_ok=True)
+            self._complete.rename(self._data.path)
+        # Writing a file syncs its directory, and so the renames.
+        self._installation.write(self._log, f"{self._installation.read(self._log)}Installed as {self._data.path}.\n")
+
+    def is_damaged(self) -> bool:
+        """Return whether a rewind has left the data directory unusable."""
+        return self._rewinding.exists()
+
+    def is_rewind_unconfirmed(self) -> bool:
+        """Return whether the server has yet to reach a consistent state after a rewind."""
+        return self._rewound.exists()
+
+    def conclude_rewind(self, *, succeeded: bool) -> None:
+        """Record whether the server could recover after a rewind."""
+        if not succeeded:
+            self._installation.write(self._rewinding, "")
+        self._installation.remove(self._rewound)

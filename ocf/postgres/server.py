@@ -1,0 +1,131 @@
+"""Starts, signals and stops the server processes. `pg_ctl` is not used, because it polls only every 100 ms."""
+
+import os
+import re
+import signal
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from ocf import processes
+from ocf.agent import Exit, fail
+from ocf.postgres.config_files import MAIN_FILE
+from ocf.postgres.installation import Installation
+from ocf.processes import Process
+
+_POLL_S = 0.005
+_LAUNCH_S = 20.0
+_KILL_S = 6.0
+
+
+def wait_until(condition: Callable[[], object], limit_s: float) -> bool:
+    """Poll a condition, less often as time passes, and return whether it became true in time."""
+    begun = time.monotonic()
+    while not condition():
+        elapsed = time.monotonic() - begun
+        if elapsed >= limit_s:
+            return False
+        time.sleep(min(0.2, max(_POLL_S, elapsed / 20)))
+    return True
+
+
+def find_processes(matches: Callable[[int], bool]) -> list[Process]:
+    """Return the running processes whose pid satisfies a predicate."""
+    pids = (int(name) for name in os.listdir("/proc") if name.isdecimal())
+    return [found for pid in pids if matches(pid) and (found := processes.process(pid))]
+
+
+def process_file(pid: int, name: str) -> str:
+    """Return a file of /proc/PID, or "" if the process has exited."""
+    with suppress(OSError):
+        return os.fsdecode(Path(f"/proc/{pid}/{name}").read_bytes())
+    return ""
+
+
+class Server:
+    """The server of one data directory. Its processes are recognised by their working directory."""
+
+    def __init__(self, installation: Installation) -> None:
+        self._installation = installation
+        self._pid_file = installation.pgdata / "postmaster.pid"
+        self._config_option = f"config_file={installation.pgdata / MAIN_FILE}"
+
+    def postmaster(self) -> Process | None:
+        """Return the main process if it is running."""
+        pid = processes.pid_in(self._pid_file)
+        return processes.process(pid) if self._owns(pid) else None
+
+    def all_processes(self) -> list[Process]:
+        """Return all server processes, including those that have outlived the postmaster."""
+        return find_processes(self._owns)
+
+    def _owns(self, pid: int) -> bool:
+        with suppress(OSError):
+            is_server = os.path.basename(processes.program_of(pid)) == "postgres"
+            return is_server and os.readlink(f"/proc/{pid}/cwd").removesuffix(" (deleted)") == str(
+                self._pid_file.parent
+            )
+        return False
+
+    def uses_generated_config(self) -> bool:
+        """Return whether the running server was started with the agent's configuration."""
+        return self._config_option in process_file(processes.pid_in(self._pid_file), "cmdline").split("\0")
+
+    def is_ready(self) -> bool:
+        """Return whether the server has begun to accept connections."""
+        return self._installation.read(self._pid_file).split()[-1:] == ["ready"]
+
+    def wait_until_ready(self, limit_s: float) -> None:
+        """Wait until the server accepts connections or has exited."""
+        wait_until(lambda: self.is_ready() or not self.postmaster(), limit_s)
+
+    def recovering_segment(self) -> str:
+        """Return the WAL file that recovery reads or waits for, or "". This needs no connection."""
+        match = re.search(r"[0-9A-F]{24}", " ".join(process_file(each.pid, "cmdline") for each in self._startup()))
+        return match[0] if match else ""
+
+    def _startup(self) -> list[Process]:
+        title = re.compile(r"postgres: (\S+: )?startup\b *(recovering|waiting|\0|$)")
+        return [each for each in self.all_processes() if title.match(process_file(each.pid, "cmdline"))]
+
+    def launch(self) -> None:
+        """Start the server without waiting for its recovery. No server process may be running."""
+        installation = self._installation
+        # After a reboot, the pids in the lock files can belong to other processes.
+        socket_lock = Path(installation.call.text("socketdir"), f".s.PGSQL.{installation.call.number('port')}.lock")
+        if str(installation.pgdata) in installation.read(socket_lock).splitlines():
+            installation.remove(socket_lock)
+        installation.remove(self._pid_file)
+        command = [str(installation.bindir / "postgres"), "-D", str(installation.pgdata), "-c", self._config_option]
+        pid = installation.spawn(command, installation.logfile)
+        wait_until(lambda: self.postmaster() or not processes.process(pid), _LAUNCH_S)
+
+    def reload(self) -> None:
+        """Make the server read its configuration files."""
+        if postmaster := self.postmaster():
+            processes.send(postmaster, signal.SIGHUP)
+
+    def request_promotion(self) -> None:
+        """Ask a standby to replay its remaining WAL and leave recovery.
+
+        Repeat the request until it is obeyed. A starting server discards it, and recovery may sleep once more.
+        """
+        with self._installation.as_owner():
+            (self._installation.pgdata / "promote").touch(0o600)
+        if postmaster := self.postmaster():
+            processes.send(postmaster, signal.SIGUSR1)
+
+    def stop(self, patience_s: float) -> None:
+        """Shut the server down, by force after `patience_s`. Raise AgentError if a process survives."""
+        if postmaster := self.postmaster():
+            processes.end([postmaster], [(signal.SIGCONT, 0), (signal.SIGINT, patience_s), (signal.SIGQUIT, _KILL_S)])
+        if left := processes.end(self.all_processes(), [(signal.SIGQUIT, 1), (signal.SIGKILL, _KILL_S)]):
+            fail(Exit.GENERIC, f"PostgreSQL process {left[0].pid} survived SIGKILL")
+
+    def exit_reason(self) -> str:
+        """Describe an unexpected exit, with the fatal error at the end of the log if there is one."""
+        lines = self._installation.last_lines(self._installation.logfile)[-8:]
+        errors = [line.split(":  ", 1)[-1] for line in lines if re.search(r"(FATAL|PANIC):  ", line)]
+        detail = f" (last error: {errors[-1]})" if errors else ""
+        return f"PostgreSQL has exited{detail}. See {self._installation.logfile}"

@@ -1,0 +1,253 @@
+"""Brings an unpromoted instance closer to streaming from the primary, and publishes whether it may be promoted."""
+
+import time
+
+from msgspec.structs import replace
+
+from ocf.agent import Exit, fail
+from ocf.postgres.instance import Instance
+from ocf.postgres.promotion_rules import NEVER
+from ocf.postgres.queries import QueryError, SourceStatus, StandbyStatus
+from ocf.postgres.records import Position, Record, Report, State, slot_name
+from ocf.postgres.repair_rules import Repair, Wal, choose_repair, parse_history
+
+_READY_S = 1.0
+_CONNECT_S = 0.15
+"""The time that a standby normally needs to connect. Waiting for it saves a monitor interval."""
+_JOB_PAUSE_S = 5.0
+"""The pause before a failed job is repeated."""
+_STALLED_S = 10.0
+"""How long recovery must wait for WAL that the primary has removed before the standby is cloned."""
+_STALLED_SEGMENT_S = 30.0
+"""The same for a server that accepts no queries, whose progress is known only in whole WAL files."""
+
+
+def maintain(instance: Instance) -> Report | None:
+    """Take the next steps and publish the result. Return None if the cluster's state is unavailable.
+
+    Raises QueryError and AgentError.
+    """
+    if instance.memory.expects_server and not instance.server.postmaster():
+        _handle_exit(instance)
+    if not instance.refresh():
+        return None
+    report = replace(_advance(instance), token=instance.memory.token)
+    if instance.cluster.record is None and instance.data.system_id():
+        report = replace(report, lineage=instance.data.lineage())
+    verdict = instance.verdict(report)
+    if verdict.reason:
+        instance.notes.append(f"not promoted: {verdict.reason}")
+    instance.publish(report, verdict.score)
+    return report
+
+
+def _handle_exit(instance: Instance) -> None:
+    """Raise AgentError for a server that has exited, unless the agent can remove the cause."""
+    has_new_limits = instance.data.system_id() and instance.data.primary_limits() != instance.memory.primary_limits
+    if not has_new_limits:
+        if not instance.jobs.is_rewind_unconfirmed():
+            fail(Exit.GENERIC, instance.server.exit_reason())
+        instance.jobs.conclude_rewind(succeeded=False)
+    instance.stop_server()
+
+
+def _advance(instance: Instance) -> Report:
+    memory, server = instance.memory, instance.server
+    if not memory.expects_server and (kind := instance.jobs.running()):
+        memory.last_job = time.monotonic()
+        return _job_report(instance, kind)
+    if refusal := _refusal(instance):
+        instance.stop_server()
+        instance.check_stopped_data()
+        instance.notes.append(f"{refusal}. Move the directory away, and the node will clone the primary")
+        return Report(State.REFUSED)
+    record = _record_with_primary(instance)
+    if not memory.expects_server:
+        instance.jobs.install_new_directory()
+        instance.check_stopped_data()
+        if instance.data.is_empty() or instance.jobs.is_damaged():
+            return _obtain_data(instance, record)
+        instance.launch_standby()
+        server.wait_until_ready(_READY_S)
+    _choose_source(instance, record)
+    if not server.postmaster() or not server.is_ready():
+        return _check_startup(instance, record)
+    instance.jobs.conclude_rewind(succeeded=True)
+    instance.apply_parameters()
+    status = instance.queries.standby_status()
+    if _needs_restart(instance, status):
+        instance.stop_server()
+        instance.launch_standby()
+        _choose_source(instance, record)
+        return Report(State.STARTING)
+    return _position_report(instance, status) if record is None else _follow(instance, record, status)
+
+
+def _refusal(instance: Instance) -> str:
+    data, record = instance.data, instance.cluster.record
+    system_id = data.system_id()
+    if not system_id and not data.is_empty() and not instance.jobs.is_damaged():
+        return f"{data.path} is neither empty nor a PostgreSQL data directory"
+    if system_id and record is not None and system_id != record.system_id:
+        return f"{data.path} holds another database (system identifier {system_id}, expected {record.system_id})"
+    return ""
+
+
+def _record_with_primary(instance: Instance) -> Record | None:
+    """Return the record if its primary is running on another node."""
+    record = instance.cluster.record
+    if record is None or record.primary == instance.node:
+        return None
+    report = instance.cluster.reports.get(record.primary)
+    return record if report is not None and report.state is State.PRIMARY else None
+
+
+def _choose_source(instance: Instance, record: Record | None) -> None:
+    cluster = instance.cluster
+    if cluster.record and cluster.record.primary in cluster.present - cluster.reports.keys():
+        return  # The primary's node is joining a new DC, which must not interrupt replication.
+    host = cluster.host_of(record.primary) if record and instance.data.lineage() == record.lineage else ""
+    if instance.config.write_standby_role(instance.node, host):
+        instance.server.reload()
+        if host:
+            time.sleep(_CONNECT_S)
+
+
+def _needs_restart(instance: Instance, status: StandbyStatus) -> bool:
+    """Return whether a changed setting, here or on the primary, requires a restart."""
+    may_differ = status.is_paused or instance.config.has_raised_limits()
+    return bool(status.pending_restart) or (
+        may_differ and instance.data.primary_limits() != instance.memory.primary_limits
+    )
+
+
+def _position_report(instance: Instance, status: StandbyStatus) -> Report:
+    if status.sender or not status.is_drained:
+        return Report(State.STANDBY)
+    data, record = instance.data, instance.cluster.record
+    return Report(
+        State.STANDBY,
+        position=data.wal(status.replayed).end,
+        generation=record.generation if record else 0,
+        system_id=data.system_id(),
+        lineage=data.lineage(),
+    )
+
+
+def _follow(instance: Instance, record: Record, status: StandbyStatus) -> Report:
+    memory = instance.memory
+    if status.slots:  # The slots of a former primary would retain WAL.
+        instance.queries.change_slots(status.slots)
+    if status.sender == instance.cluster.host_of(record.primary) and status.timeline:
+        memory.waiting_at = None
+        if status.timeline == record.floor.timeline:
+            memory.rewinds, memory.last_job = 0, None
+        return Report(State.STREAMING, timeline=status.timeline)
+    own = instance.data.wal(status.replayed)
+    if not status.is_drained or (source := _query_source(instance, record)) is None:
+        return Report(State.STANDBY)
+    repair = choose_repair(
+        own,
+        Wal(parse_history(source.history), Position(source.timeline, source.flushed)),
+        record,
+        lineage=instance.data.lineage() or 0,
+        lacks_wal=_lacks_wal(instance, source, status.replayed, _STALLED_S),
+        failed_rewinds=memory.rewinds,
+    )
+    if repair is Repair.NONE:
+        instance.data.set_lineage(record.lineage)
+        _choose_source(instance, record)
+        return Report(State.STANDBY)
+    kind = State.REWINDING if repair is Repair.REWIND else State.CLONING
+    return _start_copy(instance, record, source, kind) or Report(State.STANDBY)
+
+
+def _check_startup(instance: Instance, record: Record | None) -> Report:
+    """Report a server that accepts no queries yet. After a rewind, it needs WAL that the primary may have removed."""
+    if not instance.jobs.is_rewind_unconfirmed():
+        return Report(State.STARTING)
+    if record is None:
+        return Report(State.EMPTY)
+    segment, source = instance.server.recovering_segment(), _query_source(instance, record)
+    if segment and source and _lacks_wal(instance, source, source.segment_start(segment), _STALLED_SEGMENT_S):
+        instance.stop_server()
+        instance.jobs.conclude_rewind(succeeded=False)
+    return Report(State.STARTING)
+
+
+def _lacks_wal(instance: Instance, source: SourceStatus, lsn: int, patience_s: float) -> bool:
+    memory = instance.memory
+    if lsn >= source.segment_start(source.oldest_segment):
+        return False
+    if memory.waiting_at is None or memory.waiting_at[0] != lsn:
+        memory.waiting_at = lsn, time.monotonic()
+    instance.notes.append("the primary has removed WAL that this standby needs")
+    return time.monotonic() >= memory.waiting_at[1] + patience_s
+
+
+def _query_source(instance: Instance, record: Record) -> SourceStatus | None:
+    host = instance.cluster.host_of(record.primary)
+    try:
+        source = instance.queries.source_status(host)
+    except QueryError as error:
+        instance.notes.append(f"cannot replicate from {record.primary}: {error}")
+        return None
+    if source.system_id != record.system_id:
+        instance.notes.append(f"cannot replicate from {record.primary}: the server at {host} has another database")
+        return None
+    return source
+
+
+def _obtain_data(instance: Instance, record: Record | None) -> Report:
+    cluster, initial = instance.cluster, instance.call.text("initial_primary")
+    if record is not None:
+        source = _query_source(instance, record)
+        return (source and _start_copy(instance, record, source, State.CLONING)) or Report(State.EMPTY)
+    is_new = cluster.record is None and all(each.lineage is None for each in cluster.reports.values())
+    if is_new and initial not in cluster.state.nodes:
+        instance.notes.append(f"initial_primary is {initial!r}, expected the node that has or creates the database")
+    elif not is_new or initial != instance.node or not instance.data.is_empty():
+        instance.notes.append("waiting for a primary to clone")
+    elif _may_start(instance, State.INITIALIZING, 0):
+        instance.jobs.start(State.INITIALIZING)
+        return _job_report(instance, State.INITIALIZING)
+    return Report(State.EMPTY)
+
+
+def _start_copy(instance: Instance, record: Record, source: SourceStatus, kind: State) -> Report | None:
+    """Start a rewind or a clone. Return None if it cannot start yet."""
+    host, slot = instance.cluster.host_of(record.primary), slot_name(instance.node)
+    if source.checkpoint_timeline != source.timeline or slot not in source.slots:
+        instance.notes.append(f"waiting for a checkpoint and a replication slot on {record.primary}")
+        return None
+    try:
+        size = instance.queries.source_bytes(host) if kind is State.CLONING else source.segments * source.segment_bytes
+    except QueryError as error:
+        instance.notes.append(f"cannot determine the size of the database on {record.primary}: {error}")
+        return None
+    if not _may_start(instance, kind, size):
+        return None
+    instance.renew_token()
+    instance.cluster.set_score(instance.node, NEVER)
+    instance.memory.rewinds += kind is State.REWINDING
+    instance.stop_server()
+    instance.jobs.start(kind, instance.queries.conninfo(host), slot)
+    return _job_report(instance, kind)
+
+
+def _may_start(instance: Instance, kind: State, copied_bytes: int) -> bool:
+    memory = instance.memory
+    if memory.last_job is not None and time.monotonic() < memory.last_job + _JOB_PAUSE_S:
+        instance.notes.append(f"{kind} will be retried: {instance.jobs.error() or 'the last attempt was incomplete'}")
+        return False
+    if obstacle := instance.jobs.obstacle(kind, copied_bytes):
+        instance.notes.append(f"{kind} is not possible: {obstacle}")
+        return False
+    memory.last_job = time.monotonic()
+    return True
+
+
+def _job_report(instance: Instance, kind: State) -> Report:
+    record = instance.cluster.record
+    instance.notes.append(f"{kind} from {record.primary}: {instance.jobs.progress()}" if record else "running initdb")
+    return Report(kind)
