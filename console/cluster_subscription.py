@@ -102,7 +102,16 @@ class ClusterFeed:
     backend = None
     """There is no shared backend, because each action uses its own connection with the requester's permissions."""
 
-    def __init__(self, node: str, connector: Connector, engine: PageThread) -> None:
+    def __init__(
+        self, node: str, connector: Connector, engine: PageThread, *, user: str = "", with_outline: bool = True
+    ) -> None:
+        """Create a feed with the ACLs of `user`, by default those of the connection.
+
+        Unless `with_outline` is set, even a large cluster's full CIB is loaded immediately.
+        """
+        self._user = user
+        self._node_denial: Failed | None = None
+        """The denial of incidents and health results, as on a remote node. Asking again would fill the log."""
         self._node, self._connector, self._engine = node, connector, engine
         self._sent = CibSubscription(process_zone())
         self.news = self._sent.news
@@ -131,7 +140,7 @@ class ClusterFeed:
         """The number of changes received."""
         self._outline: Outline | None = None
         """The summary of a large cluster, used until its full CIB has been read."""
-        self._is_wanted = self._is_subscribed = False
+        self._is_wanted, self._is_subscribed = not with_outline, False
         """Whether the full CIB is needed, and whether it has been subscribed to."""
         self.is_part = False
         """Whether an ACL may hide part of the CIB."""
@@ -152,6 +161,12 @@ class ClusterFeed:
         trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))
         state = f"{self._begun}-{self._shown}"
         return ConnectionStatus(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
+
+    @property
+    def denial(self) -> Failure | None:
+        """The error if the user may not log in or read the CIB."""
+        is_denied = self._connection is None and self._rc == exit_codes.INSUFFICIENT_PRIVILEGES
+        return Failure(self._rc, self._trouble) if is_denied else None
 
     async def node_incidents(self, node: str, since_ms: int) -> NodeIncidents | str:
         """Return a member's incident records, or an error message."""
@@ -186,14 +201,20 @@ class ClusterFeed:
         number = next(self._numbers)
         if self._connection is None:
             return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} is not responding")
+        asks_node = isinstance(message := request(number), ReadIncidents)
+        if asks_node and self._node_denial is not None:
+            return self._node_denial
         self._awaited[number] = self._loop.create_future()
-        self._send(request(number))
+        self._send(message)
         try:
-            return await asyncio.wait_for(self._awaited[number], LOST_S)
+            answer = await asyncio.wait_for(self._awaited[number], LOST_S)
         except TimeoutError:
             return Failed(number, exit_codes.TIMEOUT, f"no response within {LOST_S:g} s")
         finally:
             del self._awaited[number]
+        if asks_node and isinstance(answer, Failed) and answer.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+            self._node_denial = answer
+        return answer
 
     async def begin(self) -> None:
         """Wait until the cluster's state has been received for the first time, or there is a connection error to
@@ -286,7 +307,7 @@ class ClusterFeed:
                 self._sent.enqueue(reply, self._seen)
                 self._known.set()
                 if isinstance(reply, CibContent):
-                    self.is_part = reply.part is not None
+                    self.is_part, self._node_denial = reply.part is not None, None
                 self._has_changed.set()
                 return isinstance(reply, CibContent) or bool(reply.patch)
             case Outline() | Failed() if reply.id == _OUTLINE:
@@ -331,7 +352,7 @@ class ClusterFeed:
         self._is_wanted = True
         if not self._is_subscribed and self._connection is not None:
             self._is_subscribed = True
-            self._send(Subscribe(_SUBSCRIPTION))
+            self._send(Subscribe(_SUBSCRIPTION, self._user))
 
     async def _poll_incidents(self) -> None:
         """Fetch incidents after each change.
