@@ -8,7 +8,7 @@ from __future__ import annotations
 from crmsh.help.texts import INDEXES, TOPICS
 from crmsh.help.user_manual import page_names
 from crmsh.levels.framework.command_framework import Command, Completion, Level, ShellSession
-from crmsh.levels.framework.command_lookup import EVERYWHERE, find
+from crmsh.levels.framework.command_lookup import EVERYWHERE, REPORTS, find
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
 from manage.common.tool_error import Failure
@@ -75,6 +75,7 @@ def _level_candidates(level: Level, nested: bool) -> list[Completion]:
     if level.is_object is not None:
         found += [Completion(word, usage) for word, (usage, _) in USAGES.items()]
     if not nested:
+        found += [Completion(name, "everywhere") for name in REPORTS if name not in level.commands]
         found += [
             Completion(name, "everywhere") for name in EVERYWHERE if name not in ("?", "back", "end", "bye", "exit")
         ]

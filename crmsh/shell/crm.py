@@ -174,7 +174,7 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
         return _run_words(session, words)
     if not sys.stdin.isatty():
         return _run_file(session, "-", [])
-    return _run_prompt(session)
+    return interactive.run_prompt(session)
 
 
 def _has_edits() -> bool:
@@ -294,7 +294,7 @@ def _run_words(session: ShellSession, words: list[str]) -> int:
                 session.error(_ONE_COMMAND)
                 return 2
             session.is_single = False
-            return _run_prompt(session) if sys.stdin.isatty() else _run_file(session, "-", [])
+            return interactive.run_prompt(session) if sys.stdin.isatty() else _run_file(session, "-", [])
         leave_all(session)
     except Quit:
         pass
@@ -380,12 +380,6 @@ class _Echo:
             self._written += 1
             if self._written >= number and not line.rstrip().endswith("\\"):
                 break
-
-
-def _run_prompt(session: ShellSession) -> int:
-    """Run the interactive prompt. Its module is slow to import, so it is loaded only here."""
-    session.interactive = True
-    return interactive.run_prompt(session)
 
 
 def _broken_pipe() -> int:

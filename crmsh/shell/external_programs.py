@@ -58,6 +58,11 @@ def page(text: str, preferred: str) -> bool:
     return done.returncode == 0
 
 
+def run_filter(program: str, source: int) -> None:
+    """Run the user's shell command with the file descriptor `source` as its input. Raises OSError."""
+    subprocess.run(program, shell=True, stdin=source, check=False)
+
+
 def draw(graph: str, name: str, form: str = "") -> None:
     """Write a graph to a file, as DOT text or rendered by Graphviz.
 

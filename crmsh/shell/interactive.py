@@ -19,24 +19,20 @@ from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
 from prompt_toolkit.lexers import Lexer
 from prompt_toolkit.styles import Style
 
-from crmsh.levels.framework.command_framework import Quit, ShellSession
-from crmsh.levels.framework.dispatch import leave_all, run_line
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.shell.prompt_loop import PromptLoop, has_secret
 from crmsh.shell.syntax_hints import LINES_MAX, Span, hint_for, spans, typed_lines
 from ipc.files.permissions import make_directory
 from ipc.lazy_import import on_demand
-from manage.language.line_continuation import logical_lines
-from manage.language.secret_values import is_secret
 from manage.language.word_splitting import split_words
 
 if TYPE_CHECKING:
     from crmsh.shell import completion
     from manage.agents import metadata
     from manage.agents.metadata import AgentMetadata
-    from manage.report import secret_masking
 else:
     completion = on_demand("crmsh.shell.completion")
     metadata = on_demand("manage.agents.metadata")
-    secret_masking = on_demand("manage.report.secret_masking")
 
 STYLE = Style.from_dict(
     {
@@ -145,12 +141,6 @@ class SecretFilteringHistory(FileHistory):
             super().store_string(string)
 
 
-def has_secret(line: str) -> bool:
-    """Return whether a line sets a password or another secret."""
-    words = line.split()
-    return secret_masking.Masking().text(line) != line or ("set" in words and any(is_secret(word) for word in words))
-
-
 def _history() -> History:
     """Return the history stored in the user's cache directory, or an in-memory history if that is not writable."""
     directory = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "crm"
@@ -224,7 +214,7 @@ def run_prompt(session: ShellSession) -> int:
     """Read and run commands until `quit` or Ctrl-D; returns the exit status."""
     dumb = os.environ.get("TERM") in (None, "", "dumb") or not sys.stdin.isatty()
     if dumb:
-        return _run_plain(session)
+        return PromptLoop(session, lambda: input(session.prompt)).run()
     colours, completer = session.colours, ShellCompleter(session)
     prompt: PromptSession[str] = PromptSession(
         history=_history(),
@@ -239,58 +229,9 @@ def run_prompt(session: ShellSession) -> int:
         prompt_continuation=lambda width, number, wrapped: "" if wrapped else "   > ",
     )
     prompt.bottom_toolbar = Toolbar(session, prompt)
-    session.ask = lambda question: _ask(question)
-    return _loop(session, lambda: prompt.prompt(_coloured_prompt(session, colours)))
-
-
-def _ask(question: str) -> str:
-    try:
-        return input(question)
-    except EOFError:
-        return ""
+    return PromptLoop(session, lambda: prompt.prompt(_coloured_prompt(session, colours))).run()
 
 
 def _coloured_prompt(session: ShellSession, colours: bool) -> AnyFormattedText:
     text = session.prompt
     return ANSI(f"\x1b[32m{text}\x1b[0m") if colours else text
-
-
-def _run_plain(session: ShellSession) -> int:
-    """Run the prompt without line editing, for dumb terminals."""
-    session.ask = _ask
-    return _loop(session, lambda: input(session.prompt))
-
-
-def _loop(session: ShellSession, read: Callable[[], str]) -> int:
-    while True:
-        try:
-            if not _read_and_run(session, read):
-                leave_all(session)
-                return 0
-        except KeyboardInterrupt:
-            # Ctrl-C at a confirmation also returns to the prompt and keeps the pending changes.
-            sys.stderr.write("\ninterrupted\n")
-        sys.stderr.flush()
-
-
-def _read_and_run(session: ShellSession, read: Callable[[], str]) -> bool:
-    """Read and run one input, which may have several lines. Return False to end the session."""
-    try:
-        text = read()
-    except KeyboardInterrupt:
-        return True
-    except EOFError:
-        return False
-    session.expire_copy()
-    try:
-        for line in joined_lines(text):
-            session.failed = False
-            run_line(session, line)
-    except Quit:
-        return False
-    return True
-
-
-def joined_lines(text: str) -> list[str]:
-    """Split the input into commands, joining lines that end with a backslash."""
-    return [line for _, line in logical_lines(text)]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import Level, ShellSession
-from crmsh.levels.framework.command_lookup import FoundCommand, find
+from crmsh.levels.framework.command_lookup import FoundCommand, find, split_pipe
 from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.common.tool_error import Failure
@@ -102,6 +102,7 @@ def hint_for(session: ShellSession, line: str, ask: AskAgent | None = None) -> H
     This is the first error in the finished words or, if they are valid, a hint for the word being typed. `ask` returns
     an agent's metadata, or None while that is still loading.
     """
+    line, _ = split_pipe(session.path[-1], line)
     try:
         words = split_words(line, partial=True)
     except UnbalancedQuote:

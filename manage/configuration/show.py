@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from fnmatch import fnmatchcase
 from functools import partial
 
 from cib.tree.elements import Tree
@@ -43,8 +44,8 @@ Formatter = Callable[[list[Element]], str]
 def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
     """Return the objects that match the terms, in display order. Without terms, return all objects.
 
-    A term is an ID, `changed`, `type:T`, `tag:T` or `related:R`. Terms are combined with `or` (the default) or `and`.
-    Raises LanguageError for an unknown ID.
+    A term is an ID or a shell pattern for IDs, `changed`, `type:T`, `tag:T` or `related:R`. Terms are combined with
+    `or` (the default) or `and`. Raises LanguageError if an ID or pattern matches nothing.
     """
     wanted = [term for term in terms if not term.startswith("obscure:")]
     if not wanted:
@@ -81,7 +82,7 @@ def _term(copy: WorkingCopy, term: str) -> list[Element]:
         return [e for e in copy.objects() if object_id(e) in members and e.tag != "node"]
     if colon and name == "related":
         return [e for e in copy.objects() if object_id(e) == rest or refers_to(e, rest)]
-    found = copy.find_all(term)
+    found = copy.find_all(term) or [e for e in copy.objects() if fnmatchcase(object_id(e), term)]
     if not found:
         raise LanguageError("", f"there is no object '{term}'{did_you_mean(term, copy.names())}")
     return found

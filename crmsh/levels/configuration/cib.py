@@ -73,6 +73,12 @@ def _active() -> Backend:
     return open_backend(LIVE)
 
 
+def _protect_pending_changes(session: ShellSession) -> None:
+    """Raise CommandError at the prompt if reloading the CIB would discard changes."""
+    if session.interactive:
+        session.require_no_changes()
+
+
 def _switch(session: ShellSession, name: str) -> None:
     session.drop_copy()
     backend = open_backend(session.own_shadows.get(name, name))
@@ -81,6 +87,7 @@ def _switch(session: ShellSession, name: str) -> None:
 
 def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
     """Write a shadow CIB and switch to it. With `is_own`, it is deleted when the session ends."""
+    _protect_pending_changes(session)
     if not name or name == LIVE or "/" in name:
         raise CommandError(f"invalid shadow CIB name '{name}': it must not be empty, contain '/' or be '{LIVE}'")
     try:
@@ -114,6 +121,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
 
 def use(session: ShellSession, arguments: list[str]) -> None:
     """Switch to a shadow CIB or to the live CIB."""
+    _protect_pending_changes(session)
     name = arguments[0] if arguments else LIVE
     if name != LIVE:
         _existing(session, name)
@@ -137,6 +145,7 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
+    _protect_pending_changes(session)
     name = arguments[0] if arguments else session.backend.name
     file_backend(str(_path_to_overwrite(session, name))).write(_active().read())
     if session.dry_runs.pop(session.own_shadows.get(name, name), None) is session.backend:

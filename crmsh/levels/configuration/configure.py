@@ -28,6 +28,7 @@ if TYPE_CHECKING:
         configure_import,
         configure_load_save,
         configure_queries,
+        configure_recover,
         configure_undo,
         schema,
     )
@@ -40,6 +41,7 @@ else:
     configure_commit = on_demand("crmsh.levels.configuration.configure_commit")
     configure_import = on_demand("crmsh.levels.configuration.configure_import")
     configure_queries = on_demand("crmsh.levels.configuration.configure_queries")
+    configure_recover = on_demand("crmsh.levels.configuration.configure_recover")
     configure_undo = on_demand("crmsh.levels.configuration.configure_undo")
     schema = on_demand("crmsh.levels.configuration.schema")
     configure_load_save = on_demand("crmsh.levels.configuration.configure_load_save")
@@ -68,9 +70,10 @@ def _check_resource_keyword(session: ShellSession, line: str) -> None:
     if words[0] != "resource":
         return
     if len(words) > 1 and any(words[1] in (c.name, *c.aliases) for c in RESOURCE.commands.values()):
+        way = f"run 'crm resource {words[1]}' instead" if session.interactive else "run 'cd /' first"
         raise CommandError(
-            f"configure.resource: 'resource {words[1]}' is not available inside 'configure': run 'cd /' "
-            f"first (to define a resource named '{words[1]}', use 'primitive {words[1]} AGENT')"
+            f"configure.resource: 'resource {words[1]}' is not available inside 'configure': {way} "
+            f"(to define a resource named '{words[1]}', use 'primitive {words[1]} AGENT')"
         )
     session.info('"resource" is accepted as "primitive"')
 
@@ -211,6 +214,9 @@ LEVEL = Level(
                 "explain where a resource would run after a commit", minimum=1, maximum=2,
                 arguments=("resource", "node"), example="explain vip n2"),
         Command("refresh", refresh, "refresh", "discard the pending changes and reload the configuration", maximum=0),
+        Command("recover", configure_recover.recover, "recover [[discard] ID]",
+                "recover the uncommitted changes of a lost session", maximum=2, complete=configure_recover.complete,
+                example="recover 3fa9c1"),
         Command("load", configure_load_save.load, "load [xml] {replace|update|push} {FILE|URL|-}",
                 "load configuration objects from a file", minimum=1, maximum=3,
                 arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),

@@ -122,7 +122,7 @@ def commit_implicitly(session: ShellSession, question: str = "") -> None:
         else:
             with reporting_outcome(session, "configure"):
                 run()
-    except CommandError:
+    except (CommandError, KeyboardInterrupt, SystemExit):
         if session.by_line and session.interactive and session.has_changes and not question:
             configure_load_save.save_rejected_changes(session, [])
         raise
@@ -161,7 +161,10 @@ def _commit(session: ShellSession, force: bool, question: str = "") -> bool:
 
 def changed_names(change: WorkingCopy) -> str:
     """Return a short list of the objects that a change adds, modifies or removes."""
-    names = touched_names(change)
+    return short_list(touched_names(change))
+
+
+def short_list(names: list[str]) -> str:
     more = f" and {len(names) - _NAMES_SHOWN} more" if len(names) > _NAMES_SHOWN else ""
     return ", ".join(names[:_NAMES_SHOWN]) + more or "the configuration"
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from importlib import import_module
 from time import monotonic
 from typing import TYPE_CHECKING, TextIO
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from crmsh.invocation.json_output import JsonOutput
     from crmsh.levels.framework import json_documents
     from crmsh.shell import external_programs
+    from crmsh.shell.autosave import Autosave
     from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
     from manage.configuration.working_copy import WorkingCopy
@@ -198,6 +200,8 @@ class ShellSession(Struct, eq=False):
     """Warnings about input that is missing from the pending changes, such as a line that the prompt rejected."""
     needs_review: bool = False
     """Whether the pending changes include some that the user did not type, such as a rollback."""
+    autosave: Autosave | None = None
+    """Set at the interactive prompt."""
     _copy: WorkingCopy | None = None
     _read_at: float = 0.0
 
@@ -396,6 +400,17 @@ class ShellSession(Struct, eq=False):
     def restore_copy(self, copy: WorkingCopy | None) -> None:
         """Restore an earlier working copy."""
         self._copy = copy
+
+    @contextmanager
+    def copy_set_aside(self) -> Iterator[None]:
+        """Hide the pending changes from the enclosed command, which therefore cannot commit or discard them."""
+        kept = self._copy, self.omissions, self.needs_review, self.autosave
+        self._copy, self.omissions, self.needs_review, self.autosave = None, [], False, None
+        try:
+            yield
+        finally:
+            self._copy, self.omissions, self.needs_review, self.autosave = kept
+            self.expire_copy()
 
     def read_cib(self) -> Element:
         """Return the current CIB. The caller must not modify it."""

@@ -7,11 +7,14 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import Command, Level, level_below
+from crmsh.levels.root import LEVEL as ROOT
 from manage.language.keywords import KEYWORDS
-from manage.language.word_splitting import Word
+from manage.language.word_splitting import Word, split_words
 
 EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?")
 """Commands that are available at every level."""
+REPORTS = ("status", "explain", "health")
+"""Read-only commands that are available at every level without a command of the same name."""
 
 
 class FoundCommand(Struct, frozen=True):
@@ -44,6 +47,11 @@ def find(level: Level, words: Sequence[str]) -> FoundCommand:
     `level`.
     """
     for place, word in enumerate(words):
+        if (place, word) == (0, "crm"):
+            level = ROOT
+            continue
+        if report := find_report(level, words, place):
+            return report
         if word in EVERYWHERE and not (level.is_object and level.is_object(word)):
             return FoundCommand(level, place=place, everywhere=word)
         if level.is_object is not None and level.is_object(word) and word not in level.commands:
@@ -58,6 +66,31 @@ def find(level: Level, words: Sequence[str]) -> FoundCommand:
             return FoundCommand(level, place=place, unknown=True)
         level = below
     return FoundCommand(level, place=len(words))
+
+
+def find_report(level: Level, words: Sequence[str], place: int) -> FoundCommand | None:
+    """Return the command of `REPORTS` that starts at `words[place]`, unless `level` has its own of that name."""
+    if list(words[place : place + 2]) == ["cluster", "health"]:
+        level, place = ROOT, place + 1
+    name = words[place]
+    if name not in REPORTS or any(name in (each.name, *each.aliases) for each in level.commands.values()):
+        return None
+    owner = ROOT if name in ROOT.commands else level_below(ROOT, "cluster")
+    assert owner is not None
+    return FoundCommand(owner, owner.commands[name], place)
+
+
+def split_pipe(level: Level, line: str) -> tuple[str, str | None]:
+    """Split `COMMAND | PROGRAM` at the first word that starts with an unquoted `|`. Without one, PROGRAM is None.
+
+    Object definitions, comments and `cluster run` keep the character as text.
+    """
+    words = split_words(line, partial=True) if "|" in line else []
+    at = next((word.start for word in words if line[word.start] == "|"), 0)
+    found = find(level, [word.text for word in words if word.start < at])
+    if found.everywhere or (found.command and (found.level.name, found.command.name) != ("cluster", "run")):
+        return line[:at], line[at + 1 :].strip()
+    return line, None
 
 
 def resolve_name(level: Level, word: str) -> str:

@@ -18,7 +18,7 @@ from crmsh.levels.framework.command_framework import (
     ShellSession,
     level_below,
 )
-from crmsh.levels.framework.command_lookup import EVERYWHERE, expand_keyword, resolve_name
+from crmsh.levels.framework.command_lookup import EVERYWHERE, REPORTS, expand_keyword, find, find_report, resolve_name
 from crmsh.levels.framework.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
 from crmsh.levels.root import LEVEL as ROOT
 from ipc.lazy_import import on_demand
@@ -83,11 +83,45 @@ def _run(session: ShellSession, line: str) -> None:
         return
     words = split_words(line)
     try:
-        _walk(session, line, words)
+        if words[0].text == "crm":
+            _run_from_top(session, line, words[1:])
+        else:
+            _walk(session, line, words)
     finally:
         session.by_line = False
     if session.has_copy:
         session.copy.note_step(line)
+
+
+def _run_from_top(session: ShellSession, line: str, words: list[Word]) -> None:
+    """Run the words after a leading `crm` as a top-level command, without leaving the current level.
+
+    While the user is editing, the commands of `configure` and its sublevels work on the pending changes.
+    """
+    names = [word.text for word in words]
+    found, path = find(ROOT, names), list(session.path)
+    if not session.interactive and not (found.command and found.command.name in REPORTS):
+        raise CommandError("crm: No such command; in a script, write commands without the leading 'crm'")
+    if names and names[0].startswith("-"):
+        raise CommandError(f"{names[0]} is not accepted here: put -w, -y, --dry-run or 'force' after the command")
+    if found.everywhere and not found.place:
+        _walk(session, line, words)
+        return
+    if found.place == len(names):
+        _move(session, [find(ROOT, names[:length]).level for length in range(len(names) + 1)])
+        session.previous_path = path
+        return
+    first, configure = resolve_name(ROOT, names[0]), find(ROOT, ["configure"]).level
+    is_editing = session.is_editing
+    shares_copy = is_editing and first in ("configure", *configure.below)
+    session.path[:] = [ROOT, configure] if shares_copy else [ROOT]
+    try:
+        if found.everywhere and found.everywhere not in ("help", "?", "ls"):
+            raise CommandError(f"run '{found.everywhere}' without the words before it")
+        with session.copy_set_aside() if is_editing and not shares_copy else nullcontext():
+            _walk(session, line, words[1:] if shares_copy and first == "configure" else words)
+    finally:
+        session.path[:] = path
 
 
 def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
@@ -126,6 +160,10 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
             check_skill_level(session, level.name, name)
             level.enter_line(session, line[word.start :], None if word.start else words)
             return False
+        names = [each.text for each in words]
+        if (report := find_report(level, names, place)) and report.command:
+            _command(session, report.command, report.level, names[report.place + 1 :])
+            return False
         if not session.line_number and (keyword := expand_keyword(level, name)):
             assert level.enter_line is not None
             check_skill_level(session, level.name, keyword)
@@ -135,7 +173,7 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
         full = _full_name(session, level, name)
         below = level_below(level, full)
         if below is None:
-            _command(session, level.commands[full], level, [word.text for word in words[place + 1 :]])
+            _command(session, level.commands[full], level, names[place + 1 :])
             return False
         session.path.append(below)
         entered.append(below)
@@ -205,21 +243,22 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
     prefix = f"{level.name}." if level.name else ""
     if way := alternative_for(prefix + name):
         raise CommandError(f"{prefix}{name}: this command is not supported: {way}")
-    known = [*names, *aliases, *EVERYWHERE]
+    known = [*names, *aliases, *EVERYWHERE, *REPORTS]
     if level.is_object is not None:
         known += OBJECT_WORDS
-    why = line_start_hint(name) or _location_hint(level, name) or did_you_mean(name, known)
+    why = line_start_hint(name) or _location_hint(session, level, name) or did_you_mean(name, known)
     # The word may be a parameter on a line that was meant to continue the previous line.
     raise LanguageError("", f"{prefix}{name}: No such command{why}", name, end=len(name))
 
 
-def _location_hint(level: Level, name: str) -> str:
+def _location_hint(session: ShellSession, level: Level, name: str) -> str:
     """For a command that is unknown at this shell level, return a hint that names the level where it exists.
 
     Return "" if neither the top level nor a sublevel has it.
     """
     if name in ROOT.below or name in ROOT.commands:
-        return "; it is a top-level command: run 'cd /' first"
+        way = "put 'crm' before it" if session.interactive else "run 'cd /' first"
+        return f"; it is a top-level command: {way}"
     found = [below for below in level.below if _has(level_below(level, below), name)]
     return f"; it exists in {', '.join(found[:3])}: try '{found[0]} {name}'" if found else ""
 

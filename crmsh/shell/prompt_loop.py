@@ -1,0 +1,147 @@
+"""Runs the input of the interactive prompt, and protects its pending changes. `interactive` provides the editor."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, TextIO, cast
+
+from crmd.client_errors import ClientError
+from crmsh.levels.framework.command_framework import Quit, ShellSession
+from crmsh.levels.framework.command_lookup import find, split_pipe
+from crmsh.levels.framework.dispatch import leave_all, run_line
+from crmsh.shell.autosave import Autosave
+from ipc.lazy_import import on_demand
+from manage.common.tool_error import Failure, format_os_error
+from manage.language.line_continuation import logical_lines
+from manage.language.secret_values import is_secret
+from manage.language.word_splitting import split_words
+
+if TYPE_CHECKING:
+    from crmd import client
+    from crmsh.shell import external_programs
+    from manage.report import secret_masking
+else:
+    client = on_demand("crmd.client")
+    external_programs = on_demand("crmsh.shell.external_programs")
+    secret_masking = on_demand("manage.report.secret_masking")
+
+_EDITING_COMMANDS = {
+    "configure": "default-timeouts delete edit erase filter load modgroup rename schema set",
+    "assist": "template weak-bond",
+    "template": "apply",
+}
+"""The commands whose failure leaves the pending changes incomplete."""
+
+
+class PromptLoop:
+    """An interactive session. `read` returns the next input, and `ask` an answer. Both raise EOFError at the end."""
+
+    def __init__(self, session: ShellSession, read: Callable[[], str], ask: Callable[[str], str] = input) -> None:
+        self._session, self._read, self._read_answer = session, read, ask
+        self._autosave = session.autosave = Autosave(session)
+        self._input_ended = False
+        session.ask, session.interactive = self._ask, True
+
+    def run(self) -> int:
+        """Run commands until `quit` or Ctrl-D, and return the exit status."""
+        self._autosave.announce_others()
+        try:
+            while self._continues():
+                self._autosave.update()
+                self._session.err_stream.flush()
+        finally:
+            if self._autosave.update():
+                with suppress(OSError):  # the terminal may be gone
+                    command = f"recover {self._autosave.identifier}"
+                    self._session.info(f"the uncommitted changes are saved: run '{command}' in 'crm configure'")
+        return 0
+
+    def _continues(self) -> bool:
+        try:
+            return self._read_and_run() or not (leave_all(self._session) or self._input_ended)
+        except KeyboardInterrupt:
+            # Ctrl-C at a confirmation also returns to the prompt and keeps the pending changes.
+            self._session.err_stream.write("\ninterrupted\n")
+            return True
+
+    def _read_and_run(self) -> bool:
+        """Read and run one input, which may have several lines. Return False to end the session."""
+        try:
+            text, self._input_ended = self._read(), False
+        except KeyboardInterrupt:
+            return True
+        except EOFError:
+            text, self._input_ended = "quit", True
+        self._drop_stale_connection()
+        self._session.expire_copy()
+        try:
+            for _, line in logical_lines(text):
+                self._run(line)
+        except Quit:
+            return False
+        return True
+
+    def _ask(self, question: str) -> str:
+        if self._session.autosave:  # None while the pending changes are set aside
+            self._autosave.update()
+        try:
+            answer, self._input_ended = self._read_answer(question), False
+        except EOFError:
+            self._session.err_stream.write("\n")
+            answer, self._input_ended = "", True
+        return answer
+
+    def _drop_stale_connection(self) -> None:
+        """Make the next request reconnect, because the controller may have restarted while the user was typing."""
+        backend = self._session.backend
+        if backend.live and client.names_server():  # a new login may need the password, so keep a working connection
+            with suppress(Failure, ClientError):
+                backend.client().state()
+                return
+        if backend.live:
+            backend.disconnect()
+
+    def _run(self, line: str) -> None:
+        session = self._session
+        session.failed = False
+        command, program = split_pipe(session.path[-1], line)
+        succeeded = run_line(session, line) if program is None else self._run_into(command, program)
+        if not succeeded and session.is_editing and self._was_edit(line):
+            words = line.split()
+            shown = f"{words[0].partition('=')[0]} ..." if has_secret(line, session.obscured) else " ".join(words)
+            session.omissions.append(f"this line was rejected: {shown.encode(errors='replace').decode()}")
+
+    def _was_edit(self, line: str) -> bool:
+        """Return whether a line was meant to change the working copy. An unknown command may be a misspelt keyword."""
+        words = [word.text for word in split_words(line, partial=True)]
+        found = find(self._session.path[-1], words)
+        if found.command is not None:
+            return found.command.name in _EDITING_COMMANDS.get(found.level.name, "").split()
+        return bool(found.keyword) or found.unknown
+
+    def _run_into(self, command: str, program: str) -> bool:
+        """Run a command, and pass its output to a shell command."""
+        session, screen = self._session, self._session.out_stream
+        if not program:
+            session.error("expected a shell command after '|'")
+            return False
+        try:
+            with tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace") as output:
+                session.out_stream = cast(TextIO, output)
+                succeeded = run_line(session, command)
+                output.seek(0)
+                external_programs.run_filter(program, output.fileno())
+        except OSError as error:
+            session.error(format_os_error(error))
+            return False
+        finally:
+            session.out_stream = screen
+        return succeeded
+
+
+def has_secret(line: str, patterns: tuple[str, ...] = ()) -> bool:
+    """Return whether a line sets a password, another secret, or a parameter that matches `patterns`."""
+    words = line.split()
+    return secret_masking.Masking(patterns).text(line) != line or ("set" in words and any(map(is_secret, words)))
