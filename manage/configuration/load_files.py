@@ -58,6 +58,8 @@ _COMMANDS = ("commit", "verify", "configure", "exit", "quit", "bye", "end", "up"
 
 
 _PARTS = ("params", "meta", "op", "operations", "utilization", "attributes", "rule")
+ERRORS_MAX = 10
+"""Parsing stops after this many invalid lines, because the file is probably not a configuration."""
 
 
 class LoadedObject(Struct, frozen=True):
@@ -69,28 +71,31 @@ class LoadedObject(Struct, frozen=True):
 
 
 def parse_text(text: str, source: str) -> list[LoadedObject]:
-    """Parse a configuration in crm syntax. Raises a Failure that lists every invalid line."""
+    """Parse a configuration in crm syntax. Raises a Failure that lists the first invalid lines."""
     entries: list[LoadedObject] = []
     remarks: list[str] = []
-    problems: list[str] = []
+    problems: list[list[str]] = []
     for number, line in logical_lines(text):
+        if len(problems) == ERRORS_MAX:
+            problems.append([f"{source}:{number}: stopped after {ERRORS_MAX} errors: is this file in crm syntax?"])
+            break
         if line.lstrip().startswith("#"):
             remarks.append(line.strip())
             continue
         if line.split()[0] in _COMMANDS:
             way = f"to execute a file of commands, run 'crm configure <{shlex.quote(source)}'"
-            problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object definition: {way}")
+            problems.append([f"{source}:{number}: '{line.split()[0]}' is a command, not an object definition: {way}"])
             continue
         try:
             entries.append(LoadedObject(number, parse_line(line), tuple(remarks)))
         except LanguageError as error:
             place = line_at(text, number, error.start)
             hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
-            problems += [f"{source}:{place}: {error}{hint}", *error.pointer()]
+            problems.append([f"{source}:{place}: {error}{hint}", *error.pointer()])
         remarks = []
     if problems:
         sentence = f"{source} has syntax errors; nothing was loaded"
-        raise Failure(exit_codes.ERROR, sentence, tuple(problems))
+        raise Failure(exit_codes.ERROR, sentence, tuple(line for problem in problems for line in problem))
     if remarks and entries:
         last = entries.pop()  # Attach trailing comments to the last object.
         entries.append(LoadedObject(last.line, last.thing, (*last.remarks, *remarks)))

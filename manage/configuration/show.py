@@ -10,6 +10,7 @@ from cib.tree.elements import Tree
 from cib.tree.xml import (
     Element,
     children,
+    clone,
     descendants,
     new_element,
     parent_of,
@@ -97,6 +98,17 @@ def changed_objects(copy: WorkingCopy) -> list[Element]:
 def referenced_ids(root: Element) -> frozenset[str]:
     """Return all IDs that are the target of an id-ref."""
     return frozenset(e.get("id-ref", "") for e in descendants(root) if "id-ref" in e.attrib)
+
+
+def without_empty_sets(element: Element) -> Element:
+    """Return an object for display. A node is copied without the sets that deleted attributes have left empty."""
+    if element.tag != "node" or comment_lines_above(element):
+        return element
+    copy = clone(element)
+    for each in children(copy):
+        if not len(each) and "id-ref" not in each.attrib:
+            copy.remove(each)
+    return copy
 
 
 def text_of(

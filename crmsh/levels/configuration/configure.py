@@ -15,7 +15,7 @@ from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError, read_cib
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.properties import mixed_naming_notices
-from manage.configuration.show import in_document_order, select, text_of, xml_of
+from manage.configuration.show import in_document_order, select, text_of, without_empty_sets, xml_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.keywords import is_object_word
 from manage.language.word_splitting import Word
@@ -97,6 +97,8 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     if form == "json":
         session.out(as_json.json_of(chosen, obscure))
         return
+    if session.out_stream.isatty():  # an export must load without a change
+        chosen = [without_empty_sets(each) for each in chosen]
     session.out(text_of(copy, chosen, session.style, obscure))
     if not terms:
         for notice in mixed_naming_notices(copy):

@@ -13,6 +13,7 @@ from cib.tree.xml import parse_xml
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
+from crmsh.shell.crm import main
 from manage.cib_backend import FileBackend
 from manage.configuration.commit import Conflict, rebased
 from manage.configuration.working_copy import WorkingCopy
@@ -387,3 +388,18 @@ def test_a_file_without_objects_replaces_nothing(cib: Path, tmp_path: Path) -> N
     ran = run(cib, "configure", f"load replace {tmp_path}/empty", "show db")
     assert ran.out == "primitive db Dummy\n"
     assert "contains no objects; nothing was loaded (to empty the configuration, use 'erase')" in ran.err
+
+
+def test_loading_a_log_file_stops_after_a_few_errors(cib: Path) -> None:
+    cib.with_name("log").write_text("Jan 1 node1 started\n" * 1000)
+    errors = run(cib, f"configure load update {cib.with_name('log')}").err
+    assert errors.endswith("log:11: stopped after 10 errors: is this file in crm syntax?\n")
+
+
+def test_a_terminal_does_not_show_a_nodes_empty_attribute_set(cib: Path, capsys, monkeypatch) -> None:
+    cib.write_text(TWO_NODES.replace('uname="alpha"/>', 'uname="alpha"><instance_attributes id="empty"/></node>'))
+    monkeypatch.setenv("CIB_file", str(cib))
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    assert main(["-D", "plain", "configure", "show", "alpha"]) == 0
+    (line,) = capsys.readouterr().out.splitlines()
+    assert line.startswith("node alpha")
