@@ -5,13 +5,12 @@ from __future__ import annotations
 import secrets
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib, archived
-from cib.document import Document
-from cib.requests import Request
-from cib.tree.xml import Element, children, clone, parse_xml, to_line
+from cib.tree.xml import parse_xml
 from cib.typed_views.empty_cib import empty_document
 from crmd.client import ClientError
 from crmd.messages import Divergence
@@ -24,15 +23,20 @@ from crmsh.levels.framework.json_documents import Diff, Names
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
+from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
-from manage.configuration.sections import configuration_in
-from manage.configuration.undeclared_values import keep_cluster_state
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.shadow_commit import Replacement, commit_shadow, plan_replacement
 from manage.text_diff import configuration_differences
+
+if TYPE_CHECKING:
+    from crmsh.levels.configuration import change_review
+    from manage.effects import affected_services
+else:
+    change_review = on_demand("crmsh.levels.configuration.change_review")
+    affected_services = on_demand("manage.effects.affected_services")
 
 LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10
@@ -158,36 +162,30 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     name = arguments[0] if arguments else session.backend.name
     path, tried = _existing(session, name), session.dry_runs.get(session.own_shadows.get(name, name))
     root = parse_xml(read_whole(path) if tried is None else tried.read())
-    configuration = next((child for child in children(root) if child.tag == "configuration"), None)
-    if configuration is None:
+    if root.find("configuration") is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
     live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
-    if not _confirm_removed_resources(session, parse_xml(live.read()), configuration):
+    if not _confirm(session, plan_replacement(root, live)):
         raise CommandError(f"'{name}' was not written")
-    copy = WorkingCopy(root, with_status=False)
-    # Read the CIB again, because the state may have changed while the user answered.
-    for warning in keep_cluster_state(configuration_in(parse_xml(live.read())), copy):
-        session.warning(warning)
-    request = Request(op="replace", section="configuration", xml=to_line(copy.root).encode())
     try:
-        live.apply([request], session.force)
+        written = commit_shadow(root, live, session.force)
     except BackendError as error:
         raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
+    for warning in written.warnings:
+        session.warning(warning)
     if isinstance(live, DryRunBackend):
         session.report(*live.take_report())
         return
     session.info(f"committed '{name}' shadow CIB to the cluster")
 
 
-def _confirm_removed_resources(session: ShellSession, cib: Element, configuration: Element) -> bool:
-    """Ask for confirmation if the new `configuration` would delete running resources, and return whether to commit.
-
-    This modifies `cib`.
-    """
-    if not (names := removed_running_primitives(cib, configuration)):
-        return True
-    cib.replace(next(cib.iterfind("configuration")), clone(configuration))
-    fate = predict_removal(names, Document(cib))
+def _confirm(session: ShellSession, plan: Replacement) -> bool:
+    """Return whether to commit a shadow CIB. At the prompt, review it first, because it reverts later commits."""
+    is_reviewed = session.interactive and not session.dry_run and plan.change.changed
+    if is_reviewed:
+        change_review.print_review(session, plan.change, affected_services.affected_services(plan.change))
+    if (fate := plan.removal()) is None:
+        return not is_reviewed or session.confirm("Replace the cluster's configuration?", default=True)
     # Default to yes: a script that prepared a shadow CIB intends the change.
     agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
     if agreed and fate.of_those_left:

@@ -6,7 +6,6 @@ import os
 import sys
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from cib.tree.xml import to_line
 from crmsh.levels.configuration.configure_commit import report_problems, write_copy
@@ -20,8 +19,7 @@ from manage.common.option_parser import REQUIRED, Option, UsageError, parse
 from manage.common.text_files import piped
 from manage.configuration.show import changed_objects, text_of
 from manage.importers import active_nodes
-from manage.importers.apply import apply_proposal, put_files, unmet_requirements
-from manage.importers.format_detection import propose
+from manage.importers.procedure import PreparedImport, check_nodes, install_files, prepare_import
 from manage.importers.proposal import Place, Proposal, Source, format_preview_notes
 
 _OPTIONS = (Option("start-on", ("--start-on",), value=REQUIRED),)
@@ -49,7 +47,7 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
 
     On a terminal, ask for confirmation first.
     """
-    if session.has_copy and session.copy.changed:
+    if session.has_changes:
         raise CommandError("cannot import while changes are pending: run 'commit' or 'refresh' first")
     options = parse(_OPTIONS, arguments)
     if not options.words:
@@ -57,13 +55,8 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
     sources = [_source(word) for word in options.words]
     session.drop_copy()
     try:
-        proposal = propose(sources, session.copy)
-        apply_proposal(session.copy, proposal)
-        requested = active_nodes.requested_nodes(proposal.services, options.all("start-on"))
-        evidence = active_nodes.collect_evidence(proposal.services) if session.backend.live else {}
-        plan = active_nodes.plan_start(proposal.services, requested, evidence)
-        bans = active_nodes.ban_other_nodes(session.copy, proposal.services, plan)
-        proposal = replace(proposal, remarks=(*plan.notes, *proposal.remarks))
+        prepared = prepare_import(session.copy, sources, options.all("start-on"), is_live=session.backend.live)
+        proposal = prepared.proposal
         session.print_notices()
         if session.json:
             notes = [ImportNote(each.verdict.name.lower(), each.place, each.text) for each in proposal.remarks]
@@ -72,8 +65,8 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
         else:
             session.out(_preview(session, proposal))
         session.out_stream.flush()
-        if _commit(session, proposal, plan) and bans:
-            _finish_start(session, plan, bans)
+        if _commit(session, prepared) and prepared.bans:
+            _finish_start(session, prepared.plan, prepared.bans)
     finally:
         session.drop_copy()
 
@@ -91,37 +84,30 @@ def _preview(session: ShellSession, proposal: Proposal) -> str:
     return text + "#\n" + "".join(f"# {line}\n" for line in effects(to_line(copy.base).encode(), copy.text.encode()))
 
 
-def _check_node_requirements(session: ShellSession, proposal: Proposal, plan: active_nodes.StartPlan) -> None:
-    requirements = proposal.requirements if session.backend.live else ()
-    for line in plan.warnings:
+def _report_readiness(session: ShellSession, prepared: PreparedImport) -> None:
+    found = check_nodes(prepared)
+    for line in found.warnings:
         session.warning(line)
-    if advisory := [each for each in requirements if each.is_advisory]:
-        for line in unmet_requirements(advisory):
-            session.warning(line)
-    lacking = unmet_requirements([each for each in requirements if not each.is_advisory]) if requirements else []
-    lacking += plan.problems
-    if lacking and not session.force:
+    if found.problems and not session.force:
         text = "nothing was imported: the nodes are not ready ('crm -F' imports anyway)"
-        raise CommandError(text, tuple(f"  {line}" for line in lacking))
-    for line in lacking:
+        raise CommandError(text, tuple(f"  {line}" for line in found.problems))
+    for line in found.problems:
         session.warning(line)
 
 
-def _commit(session: ShellSession, proposal: Proposal, plan: active_nodes.StartPlan) -> bool:
+def _commit(session: ShellSession, prepared: PreparedImport) -> bool:
     """Check and commit the import. Return False for a dry run, or if the user declines."""
     failed = session.failed
     if report_problems(session, since_base=True) and not session.force:
         raise CommandError("nothing was imported: fix the errors, or use 'crm -F'")
     session.failed = failed
-    _check_node_requirements(session, proposal, plan)
+    _report_readiness(session, prepared)
     if not session.dry_run and (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
         session.info("nothing was imported")
         return False
-    if session.backend.live and not session.dry_run:
-        put_files(proposal.files, session.copy.member_names())
-        for service in (each for each in proposal.services if each.group in plan.nodes):
-            put_files(service.files, [plan.nodes[service.group]])
-    if proposal.files and not session.backend.live:
+    if not session.dry_run:
+        install_files(prepared, session.copy.member_names())
+    if prepared.proposal.files and not session.backend.live:
         session.warning(
             f"{session.backend.name} is not the live CIB, so the files listed above were not installed on any node"
         )

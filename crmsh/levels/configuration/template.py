@@ -6,24 +6,19 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from crmsh.invocation.preferences import directory
 from crmsh.levels.configuration import configure
 from crmsh.levels.configuration.wizards import complete_parameters, find_wizard, wizard_errors
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.framework.json_documents import Text
 from crmsh.shell.completion_sources import source
 from crmsh.shell.external_programs import edit_file
-from crmsh.shell.saved_wizard_parameters import path_of, read_objects, stored_names, text_of
-from ipc.files.permissions import make_directory
-from manage.common.atomic_files import write_atomically
-from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import named_values
-from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import configuration_in
-from manage.configuration.undeclared_values import keep_cluster_state
 from manage.language.parsed_objects import ConfigurationObject
 from manage.language.quoting_and_highlighting import Writer
 from manage.language.xml_conversion import write
 from manage.wizards.definition import names
+from manage.wizards.saved_parameters import ParameterStore
 
 
 class Templates(Struct, frozen=True):
@@ -33,19 +28,17 @@ class Templates(Struct, frozen=True):
     configurations: list[str]
 
 
-def _file(session: ShellSession, arguments: list[str]) -> Path:
-    """Return the file that stores a set of saved wizard parameters.
+def _store() -> ParameterStore:
+    return ParameterStore(Path(directory()) / "templates")
 
-    Use the set named in the arguments, or else the currently selected one. Raise CommandError if there is none.
-    """
+
+def _name(session: ShellSession, arguments: list[str]) -> str:
+    """Return the saved configuration that the arguments name, or else the selected one. It must exist."""
     name = arguments[0] if arguments else session.template
     if not name:
         raise CommandError("specify a saved wizard configuration, or select one with 'load' first")
     with wizard_errors(name):
-        path = path_of(name)
-    if not path.is_file():
-        raise CommandError(f"there is no configuration '{name}'{did_you_mean(name, stored_names())}")
-    return path
+        return _store().existing(name).name
 
 
 def new(session: ShellSession, arguments: list[str]) -> None:
@@ -56,38 +49,31 @@ def new(session: ShellSession, arguments: list[str]) -> None:
     if not wizards:
         raise CommandError("new: expected the name of a wizard: 'list templates' shows them")
     with wizard_errors(name):
-        path, text = path_of(name), text_of(wizards, named_values(words[at + 1 :]))
-    if path.exists() and not session.force:
-        raise CommandError(f"the configuration '{name}' exists: delete it first")
-    try:
-        make_directory(path.parent, 0o700)
-    except OSError as error:
-        raise CommandError(f"cannot create {path.parent}: {error.strerror}") from None
-    write_atomically(path, text.encode(), 0o600)
+        _store().create(name, wizards, named_values(words[at + 1 :]), replace=session.force)
     session.template = name
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
     """Select the set of saved wizard parameters that later `template` commands use by default."""
-    session.template = _file(session, arguments).name
+    session.template = _name(session, arguments)
 
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
     """Edit the parameters of a saved configuration and validate them."""
-    path = _file(session, arguments)
-    edit_file(str(path), session.preference("editor"))
-    _objects(session, path)
+    name = _name(session, arguments)
+    edit_file(str(_store().existing(name)), session.preference("editor"))
+    _objects(session, name)
 
 
-def _objects(session: ShellSession, path: Path) -> list[ConfigurationObject]:
-    with wizard_errors(path.name):
-        return read_objects(path.read_text(encoding="utf-8", errors="replace"), session.copy)
+def _objects(session: ShellSession, name: str) -> list[ConfigurationObject]:
+    with wizard_errors(name):
+        return _store().objects(name, session.copy)
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print the configuration objects generated from a set of saved wizard parameters."""
     writer = Writer(session.style, frozenset(), session.obscured, tuple(session.copy.node_names()))
-    text = "\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments)))
+    text = "\n".join(write(thing, writer) for thing in _objects(session, _name(session, arguments)))
     session.report(Text(text), text)
 
 
@@ -97,16 +83,15 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
     Either merge them into the configuration being edited, or replace that configuration with them.
     """
     method = arguments[0] if arguments and arguments[0] in ("replace", "update") else ""
-    names = arguments[1:] if method else arguments
-    load_objects(session.copy, _objects(session, _file(session, names)), method or "update")
-    if method == "replace":
-        for warning in keep_cluster_state(configuration_in(session.copy.base), session.copy):
+    name = _name(session, arguments[1:] if method else arguments)
+    with wizard_errors(name):
+        for warning in _store().apply(name, session.copy, replace=method == "replace"):
             session.warning(warning)
 
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
     """List the wizards and the saved configurations."""
-    found = Templates(list(names()), stored_names())
+    found = Templates(list(names()), _store().names())
     lines = (
         found.templates if arguments else ["Templates:", *found.templates, "", "Configurations:", *found.configurations]
     )
@@ -115,7 +100,7 @@ def list_names(session: ShellSession, arguments: list[str]) -> None:
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
     """Delete a saved configuration."""
-    _file(session, arguments[:1]).unlink()
+    _store().delete(_name(session, arguments))
     if session.template == arguments[0]:
         session.template = ""
 
@@ -130,7 +115,7 @@ def leave(session: ShellSession) -> None:
 
 
 def _complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    return [Completion(name) for name in stored_names()]
+    return [Completion(name) for name in _store().names()]
 
 
 def _complete_new(session: ShellSession, before: list[str], text: str) -> list[Completion]:

@@ -94,9 +94,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in {**environment, "CIB_shadow_dir": str(tmp_path), "EDITOR": editor, "VISUAL": editor}.items():
         monkeypatch.setenv(name, value)
     monkeypatch.setattr("manage.importers.active_nodes.collect_evidence", lambda _: {})
-    monkeypatch.setattr(
-        "crmsh.levels.configuration.configure_import.unmet_requirements", lambda _: ["on n1: there is no eth0"]
-    )
+    monkeypatch.setattr("manage.importers.procedure.unmet_requirements", lambda _: ["on n1: there is no eth0"])
     Path("keepalived.conf").write_text(KEEPALIVED)
 
 

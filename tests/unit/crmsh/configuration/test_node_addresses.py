@@ -41,7 +41,7 @@ def session(tmp_path, monkeypatch):
     monkeypatch.setattr(node_addresses, "permanent_addresses", lambda: {"192.0.2.1": "static"})
     monkeypatch.setattr(node_addresses, "link_addresses", lambda: {"192.0.2.4"})
     monkeypatch.setattr("manage.importers.active_nodes.collect_evidence", lambda _: {})
-    monkeypatch.setattr("crmsh.levels.configuration.configure_import.unmet_requirements", lambda _: [])
+    monkeypatch.setattr("manage.importers.procedure.unmet_requirements", lambda _: [])
     (tmp_path / "cib.xml").write_text(CIB)
     backend = MockCluster(str(tmp_path / "cib.xml"))
     return ShellSession(backend, display="plain", out_stream=io.StringIO(), err_stream=io.StringIO())

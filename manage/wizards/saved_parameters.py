@@ -7,7 +7,14 @@ from configparser import ConfigParser
 from configparser import Error as ParserError
 from pathlib import Path
 
-from crmsh.invocation.preferences import directory
+from ipc import exit_codes
+from ipc.files.permissions import make_directory
+from manage.common.atomic_files import write_atomically
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.tool_error import Failure
+from manage.configuration.load_objects import load_objects
+from manage.configuration.sections import configuration_in
+from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import ConfigurationObject
 from manage.wizards.apply import objects_of
@@ -15,23 +22,50 @@ from manage.wizards.arguments import WizardError, fill
 from manage.wizards.definition import UnknownWizard, Wizard, all_parameters, load
 
 
-def path_of(name: str) -> Path:
-    """Return the path of the file that stores wizard parameters under `name`.
+class ParameterStore:
+    """A private directory of named parameter files. Its methods raise WizardError or Failure."""
 
-    Raise WizardError if the name is invalid.
-    """
-    if not name or name.startswith(".") or "/" in name:
-        raise WizardError([f"'{name}' cannot be the name of a configuration"])
-    return Path(directory()) / "templates" / name
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+
+    def names(self) -> list[str]:
+        return sorted(path.name for path in self._directory.glob("[!.]*"))
+
+    def existing(self, name: str) -> Path:
+        """Return the path of a file that must exist."""
+        if not (path := self._path(name)).is_file():
+            raise Failure(exit_codes.ERROR, f"there is no configuration '{name}'{did_you_mean(name, self.names())}")
+        return path
+
+    def create(self, name: str, wizards: Sequence[Wizard], given: Mapping[str, str], *, replace: bool) -> None:
+        path, text = self._path(name), _file_text(wizards, given)
+        if path.exists() and not replace:
+            raise Failure(exit_codes.ERROR, f"the configuration '{name}' exists: delete it first")
+        try:
+            make_directory(path.parent, 0o700)
+        except OSError as error:
+            raise Failure(exit_codes.ERROR, f"cannot create {path.parent}: {error.strerror}") from None
+        write_atomically(path, text.encode(), 0o600)
+
+    def delete(self, name: str) -> None:
+        self.existing(name).unlink()
+
+    def objects(self, name: str, copy: WorkingCopy) -> list[ConfigurationObject]:
+        """Return the objects that a file generates for the nodes of a working copy."""
+        return _read_objects(self.existing(name).read_text(encoding="utf-8-sig", errors="replace"), copy)
+
+    def apply(self, name: str, copy: WorkingCopy, *, replace: bool) -> list[str]:
+        """Load a file's objects into a working copy, and return warnings about values that the cluster maintains."""
+        load_objects(copy, self.objects(name, copy), "replace" if replace else "update")
+        return keep_cluster_state(configuration_in(copy.base), copy) if replace else []
+
+    def _path(self, name: str) -> Path:
+        if not name or name.startswith(".") or "/" in name:
+            raise WizardError([f"'{name}' cannot be the name of a configuration"])
+        return self._directory / name
 
 
-def stored_names() -> list[str]:
-    """Return the sorted names of the saved configurations."""
-    folder = path_of("any").parent
-    return sorted(path.name for path in folder.iterdir() if path.name[0] != ".") if folder.is_dir() else []
-
-
-def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
+def _file_text(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
     """Return the text of a parameter file, with a description and any given value for each parameter.
 
     The `id` parameter defaults to the wizard's name. Raise WizardError for an unknown parameter.
@@ -52,7 +86,7 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def read_objects(text: str, copy: WorkingCopy) -> list[ConfigurationObject]:
+def _read_objects(text: str, copy: WorkingCopy) -> list[ConfigurationObject]:
     """Run the wizards named in a saved parameter file, and return the configuration objects that they generate.
 
     If the file is invalid, raise a WizardError that lists all its problems.
