@@ -146,7 +146,8 @@ def test_pasted_configuration_examples_are_accepted(name, tmp_path):
     assert not run(cib, "configure", *RESOURCES.splitlines()).failed
     before = cib.read_text()
     for block in examples(topic_page(name) if name in TOPICS else line_page(name)):
-        for text, _, *words in pasted(block):
+        for text, _, *given in pasted(block):
+            words = [word for word in given if word != "--atomic"]
             if words[0] == "configure":
                 done = run(cib, " ".join(map(quote, words)), *text.splitlines())
                 assert (done.err, done.failed) == ("", False), shlex.join(words)

@@ -6,31 +6,27 @@ from __future__ import annotations
 
 import os
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pexpect
-import pyte
 import pytest
 
+from tests import terminal as emulator
 from tests.unit.crmsh.samples import TWO_NODES
 
 ROOT = str(Path(__file__).parents[4])
 PROGRAM = f"import sys; sys.path.insert(0, {ROOT!r}); from crmsh.shell.crm import main; sys.exit(main())"
-WAIT_S = 120.0
 
 pytestmark = pytest.mark.slow
 
 
-class Terminal:
-    """The shell with a screen that can be read."""
+class Terminal(emulator.Terminal):
+    """The shell on a CIB file."""
 
     def __init__(self, directory: Path, term: str = "xterm", columns: int = 90, **variables: str) -> None:
         self.cib = directory / "cib.xml"
         self.cib.write_text(TWO_NODES)
-        self.screen = pyte.Screen(columns, 30)
-        self._stream = pyte.Stream(self.screen)
         environment = {
             "CIB_file": str(self.cib),
             "HOME": str(directory),
@@ -39,40 +35,7 @@ class Terminal:
             "PATH": "/usr/bin:/bin",
             **variables,
         }
-        self.child: pexpect.spawn[str] = pexpect.spawn(
-            sys.executable, ["-c", PROGRAM], env=environment, cwd=directory, dimensions=(30, columns), encoding="utf-8",
-            codec_errors="replace", timeout=WAIT_S,
-        )  # fmt: skip
-
-        # The terminal answers questions about the cursor, as a real one does.
-        self.screen.write_process_input = self.child.send  # type: ignore[method-assign]
-
-    def resize(self, columns: int) -> None:
-        """Let the window be another one."""
-        self.screen.resize(30, columns)
-        self.child.setwinsize(30, columns)
-
-    def text(self) -> str:
-        """What the screen shows."""
-        return "\n".join(line.rstrip() for line in self.screen.display).rstrip()
-
-    def wait(self, shown: Callable[[str], bool]) -> str:
-        """Read until the screen shows it."""
-        deadline = time.monotonic() + WAIT_S
-        while not shown(self.text()):
-            assert time.monotonic() < deadline, self.text()
-            try:
-                self._stream.feed(self.child.read_nonblocking(65536, timeout=0.1))
-            except pexpect.TIMEOUT:
-                continue
-            except pexpect.EOF:
-                assert shown(self.text()), self.text()
-        return self.text()
-
-    def type(self, keys: str, until: str) -> str:
-        """Send keys and wait for a text on the screen."""
-        self.child.send(keys)
-        return self.wait(lambda text: until in text)
+        super().__init__([sys.executable, "-c", PROGRAM], environment, columns, 30, directory)
 
 
 @pytest.fixture
@@ -101,7 +64,7 @@ def test_quit_prompts_for_pending_changes_after_a_rejected_commit(terminal: Term
     terminal.type("location l nosuch 5: alpha\r", "configure*#")
     terminal.type("commit\r", "(y/n)")
     terminal.type("n\r", "fix the errors")
-    terminal.type("quit\r", "changes pending")
+    terminal.type("quit\r", "keeps editing")
     terminal.child.send("n\r")
     terminal.child.expect(pexpect.EOF)
     assert "nosuch" not in terminal.cib.read_text()
