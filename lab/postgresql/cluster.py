@@ -29,20 +29,6 @@ RESOURCE = "db"
 CLONE = "dbs"
 POLL_S = 0.3
 IN_SYNC_SCORE = 100
-CONFIGURATION = f"""
-primitive {RESOURCE} ocf:pacekeeper:postgresql \\
-    params pgdata=/var/lib/postgresql/db initial_primary=node1 replication_password=a-secret-of-the-lab \\
-        mode={{mode}} hba="{HBA_RULE}" \\
-    meta migration-threshold=3 failure-timeout=60s \\
-    op start timeout=120s op stop timeout=120s op promote timeout=600s op demote timeout=120s \\
-    op notify timeout=60s op reload-agent timeout=60s \\
-    op monitor interval=2s timeout=60s op monitor interval=1s timeout=60s role=Promoted
-clone {CLONE} {RESOURCE} meta promotable=true notify=true
-primitive ip ocf:pacekeeper:IPaddr2 params ip={ADDRESS} cidr_netmask=16 op monitor interval=5s
-colocation ip-with-db inf: ip {CLONE}:Promoted
-order ip-after-db inf: {CLONE}:promote ip:start symmetrical=false
-order ip-until-demoted 0: {CLONE}:demote ip:stop symmetrical=false
-"""
 
 
 def missing() -> str:
@@ -112,9 +98,11 @@ class Database:
         """Stop the clients."""
         self.clients.close()
 
-    def create(self, mode: str = "sync") -> None:
-        """Create a new database whose first primary is node1."""
-        self.lab["node1"].run(["crm", "configure", "load", "update", "-"], stdin=CONFIGURATION.format(mode=mode))
+    def create(self, mode: str = "sync", settings: str = "") -> None:
+        """Create a new database with the wizard. Its first primary is node1."""
+        answers = ["node=node1", f"virtual-ip:ip={ADDRESS}", f"mode={mode}", f"hba={HBA_RULE}"]
+        answers += [f"settings={settings}"] if settings else []
+        self.lab["node1"].run(["crm", "script", "run", "postgresql-ha", *answers])
 
     def switch_over(self, primary: str, target: str) -> None:
         """Run `crm resource move` on the primary, wait for its result, and remove its constraint."""
