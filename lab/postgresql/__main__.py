@@ -5,7 +5,6 @@ After a failed round, the test saves the logs and continues on a new cluster.
 
 import argparse
 import random
-import signal
 import statistics
 import sys
 import tempfile
@@ -27,7 +26,6 @@ def main() -> int:
     if reason := missing():
         sys.stderr.write(f"cannot run on this machine: {reason}\n")
         return 3
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     shard, shards = options.shard
     rounds = soak.plan(options.seed, options.faults, options.kinds)[options.first - 1 :][shard - 1 :: shards]
     _print(f"seed {options.seed}: {len(rounds)} faults on {options.nodes} nodes in mode {options.mode}")
