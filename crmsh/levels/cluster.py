@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -39,7 +38,6 @@ if TYPE_CHECKING:
     from crmsh.levels.stack import cluster_adopt, cluster_engine, cluster_timing, key_rotation
     from crmsh.shell import value_completion
     from host.sbd import timing as sbd_timing
-    from manage.actions import procedure
 else:
     cluster_adopt = on_demand("crmsh.levels.stack.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.operation.cluster_backup")
@@ -63,7 +61,6 @@ else:
     key_rotation = on_demand("crmsh.levels.stack.key_rotation")
     node_removal = on_demand("crmsh.levels.setup.node_removal")
     sbd_timing = on_demand("host.sbd.timing")
-    procedure = on_demand("manage.actions.procedure")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
@@ -80,21 +77,6 @@ class Membership(Struct, frozen=True):
     quorum_basis: str
     dc: str | None
     notes: tuple[str, ...]
-
-
-def _serialized(name: str, command: Run, only_with: str = "") -> Run:
-    """Wrap a command so that it holds the cluster-wide lock while it runs.
-
-    This keeps it from changing configuration files while a node is being added. If `only_with` is set, the lock is
-    taken only when the command's arguments include that word.
-    """
-
-    def run(session: ShellSession, arguments: list[str]) -> None:
-        is_change = not only_with or only_with in arguments
-        with procedure.exclusive(session, f"'crm cluster {name}'") if is_change else nullcontext():
-            command(session, arguments)
-
-    return run
 
 
 def _with_sbd_timing(command: Run) -> Run:
@@ -187,13 +169,13 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", cluster_services.disable, "disable [--all|NODE…]",
                 "do not start the cluster services at boot", arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", _with_sbd_timing(_serialized("remove", node_removal.remove)),
+        Command("remove", _with_sbd_timing(node_removal.remove),
                 "remove [-F] [-y] {[--if-needed] [--powered-off] NODE…|--qdevice}",
                 "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3"),
-        Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",
+        Command("leave", cluster_leave.leave, "leave [-y] [-F]",
                 "remove this node from the cluster permanently", arguments=("-y|-F",), example="leave"),
-        Command("address", _serialized("address", cluster_leave.address), "address OLD NEW",
+        Command("address", cluster_leave.address, "address OLD NEW",
                 "update a node's IP address on all nodes", minimum=2, maximum=2, example="address 10.0.0.2 10.0.0.12"),
         Command("adopt", cluster_adopt.adopt, "adopt [--keep-corosync | --back] [-y]",
                 "migrate a running cluster from Pacemaker or Heartbeat", maximum=1,
@@ -207,10 +189,10 @@ LEVEL = Level(
                 arguments=("file", ""), example="restore /root/cluster.tar.gz"),
         Command("rename", cluster_rename.rename, "rename NAME", "rename the cluster", minimum=1, maximum=1,
                 changes=True, example="rename shop"),
-        Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
+        Command("rotate-key", key_rotation.rotate, "rotate-key [--remote]",
                 "replace the cluster's authentication key without downtime", maximum=1, changes=True,
                 arguments=("--remote",), example="rotate-key"),
-        Command("timing", _with_sbd_timing(_serialized("timing", cluster_timing.timing, "set")),
+        Command("timing", _with_sbd_timing(cluster_timing.timing),
                 "timing [set [DEADTIME] | off]",
                 "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
         Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,

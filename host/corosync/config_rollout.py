@@ -21,6 +21,7 @@ from heartbeat.file_changes import CorosyncSnapshot, FileChange, KeyBox, PutRing
 from host.corosync import local_corosync, node_list
 from host.corosync.config_change_risks import Risk, RunningCluster, file_risks, reload_risks
 from ipc import exit_codes
+from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.watchdog_fencing import relied_on
 from manage.common.tool_error import Failure
 
@@ -266,6 +267,7 @@ class Rollout:
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
+        require_change_allowed()
         if not (boxes or self.with_different_conf):  # A member with a different file reports that itself.
             self.refuse_other_encryption()
         answer = self._request(PutRingFiles(encoded(text), config_digest(self.root), boxes, leaving), trial=trial)

@@ -23,6 +23,7 @@ from host.install import sbd_unit
 from host.sbd import diskless, preconditions, timing
 from ipc.files.node_directories import NodeDirectories
 from manage.actions import sbd_fence_devices, shared_disks, watchdog_devices
+from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_everywhere
 from manage.actions.procedure import (
@@ -227,6 +228,8 @@ def change(context: ProcedureContext, daemons: list[SbdDaemon], request: Request
     """
     planned = plan(context, daemons, request)
     is_resumed = not _is_cluster_stopped(context) and bool(paused_devices(read_cib(context.backend)))
+    if context.force or is_resumed or not _is_in_effect(planned):
+        require_change_allowed()
     is_in_use = is_resumed or all(each.watched for each in daemons)
     obstacle = preconditions.obstacle(context) if is_in_use else "it is not running on all nodes"
     if not (context.force and obstacle):
@@ -424,8 +427,15 @@ def _run_systemctl(context: ProcedureContext, nodes: list[str], words: list[str]
             context.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {command_error_text(ran)}")
 
 
+def is_set_up(context: ProcedureContext, daemons: list[SbdDaemon]) -> bool:
+    """Return whether an SBD fence device exists, or a node lists or watches a disk."""
+    return bool(sbd_devices(read_copy(context.backend))) or any(each.disks or each.watched for each in daemons)
+
+
 def purge(context: ProcedureContext, nodes: list[str]) -> None:
     """Disable SBD fencing after a confirmation, and stop sbd if that is safe now."""
+    if is_set_up(context, query_sbd_daemons(nodes)):
+        require_change_allowed()
     if not context.approves("Disable SBD fencing on all nodes?"):
         obstacle = preconditions.obstacle(context)
         details = (f"  sbd would keep running until each node is stopped, because {obstacle}.",) if obstacle else ()

@@ -9,6 +9,7 @@ from cib.configuration import cluster_options
 from host.sbd import changes, diskless, preconditions, timing
 from host.sbd.changes import Request, cluster_nodes, query_all
 from manage.actions import sbd_checks, sbd_fence_devices
+from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.procedure import (
     ProcedureContext,
@@ -35,7 +36,7 @@ def uses_disks(context: ProcedureContext, daemons: list[SbdDaemon]) -> bool:
 
 def fix(context: ProcedureContext) -> None:
     """Correct the settings of SBD, or enable watchdog fencing if only its property is missing. Raises Failure."""
-    with exclusive(context, "the repair of SBD"):
+    with exclusive(context, "the repair of SBD", idempotent=True):
         nodes, options = cluster_nodes(context), cluster_options(context.backend.parsed())
         if uses_disks(context, query_sbd_daemons(nodes)):
             _fix_disks(context, query_all(nodes))
@@ -44,6 +45,7 @@ def fix(context: ProcedureContext) -> None:
             and not options.watchdog_timeout_ms
             and any(diskless.configured_watchdogs(nodes).values())
         ):
+            require_change_allowed()
             diskless.enable(context, nodes)
             context.info(f"watchdog fencing was enabled with {diskless.PROPERTY}=-1")
             settle(context)

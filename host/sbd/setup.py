@@ -8,15 +8,14 @@ from host.joining import node_service_control
 from host.sbd import changes, diskless, preconditions, timing
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
-from manage.actions import sbd_fence_devices, sbd_profile, watchdog_devices
-from manage.actions.edit_configuration import read_copy
+from manage.actions import sbd_profile, watchdog_devices
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
     settle,
 )
 from manage.actions.run_on_nodes import run_everywhere
-from manage.actions.sbd import PACKAGES, SbdDaemon, query_sbd_daemons
+from manage.actions.sbd import PACKAGES, query_sbd_daemons
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE
 from manage.configuration.fencing_check import watchdog_nodes
 from stonith.sbd import AGENT
@@ -54,7 +53,7 @@ def _check_cluster(context: ProcedureContext, wanted: SbdSetup) -> None:
     daemons = query_sbd_daemons(nodes)
     shares_watchdog = wanted.disks and changes.sharing_watchdog(daemons, wanted.watchdog)
     if not context.force:
-        if any(each.watched for each in daemons) or (wanted.is_diskless and _uses_disks(context, daemons)):
+        if any(each.watched for each in daemons) or (wanted.is_diskless and changes.is_set_up(context, daemons)):
             raise ProcedureError("SBD is already set up: change it with 'crm sbd', or use -F to replace it")
         if shares_watchdog:
             raise ProcedureError(
@@ -106,11 +105,6 @@ def _check_machines(context: ProcedureContext, wanted: SbdSetup, nodes: list[str
         watchdog_devices.require_watchdog([node], path)
 
 
-def _uses_disks(context: ProcedureContext, daemons: list[SbdDaemon]) -> bool:
-    has_device = bool(sbd_fence_devices.sbd_devices(read_copy(context.backend)))
-    return has_device or any(each.disks or each.watched for each in daemons)
-
-
 def _set_up_disks(context: ProcedureContext, wanted: SbdSetup, nodes: list[str]) -> None:
     daemons, request = changes.query_all(nodes), _request(wanted)
     plan = changes.plan(context, daemons, request)
@@ -123,7 +117,7 @@ def _set_up_disks(context: ProcedureContext, wanted: SbdSetup, nodes: list[str])
 
 
 def _set_up_diskless(context: ProcedureContext, wanted: SbdSetup, nodes: list[str]) -> None:
-    if _uses_disks(context, query_sbd_daemons(nodes)):
+    if changes.is_set_up(context, query_sbd_daemons(nodes)):
         changes.remove(context, nodes, stops_daemons=True)
     diskless.use_watchdogs(context, _diskless_devices(wanted, nodes))
     diskless.enable(context, nodes)

@@ -14,12 +14,13 @@ from host.joining.setup_steps import warn_offline_nodes
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import change_attribute, remove_node
-from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
+from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, runs_exclusively, settle
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.cib_backend import BackendError, own_name, read_cib
 from manage.status.queries import running_on
 
 
+@runs_exclusively("'crm cluster leave'")
 def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
     """Move this node's resources away and remove the node permanently. Only `force` overrides the checks."""
     name = own_name(context.backend)

@@ -35,10 +35,11 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal
+from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_file
 from manage.actions.nodes import delete_node_status, node_element, remove_node
-from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval
+from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, runs_exclusively
 from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.cib_backend import read_cib
@@ -59,6 +60,7 @@ LEAVE_S_MAX = 60.0
 """Generous timeout for a stopped node to disappear from the membership."""
 
 
+@runs_exclusively("'crm cluster remove'", idempotent=True)
 def remove_nodes(
     context: ProcedureContext, names: list[str], *, if_needed: bool = False, is_off: bool = False
 ) -> SetupResult:
@@ -71,6 +73,7 @@ def remove_nodes(
     if is_off:
         _check_powered_off(context, names)
     if context.force and names == [local_node_name()] and not if_needed:
+        require_change_allowed()
         _remove_local(context, names[0])
         return SetupResult("changed")
     unfinished: list[str] = []
@@ -78,6 +81,7 @@ def remove_nodes(
         names, unfinished = _still_present(context, names)
         if not names:
             return SetupResult("unchanged")
+    require_change_allowed()
     remotes = [name for name in names if name in remote_names(context.backend.parsed())]
     members = [name for name in names if name not in (*remotes, *unfinished)]
     _check(context, members, is_off=is_off)

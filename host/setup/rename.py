@@ -18,7 +18,7 @@ def rename_cluster(context: ProcedureContext, name: str) -> None:
     context.info(f"the cluster is now named {name}")
     if name and context.backend.live and local_corosync.is_engine():
         try:
-            with exclusive(context, "'crm cluster rename'"):
+            with exclusive(context, "'crm cluster rename'", idempotent=True):
                 _rename_in_corosync(context, node_list.ring_name(name))
         except Failure as error:  # The property is set, which is all that the exit status promises.
             context.warning("\n".join((f"cannot update {NAME_PATH} in corosync.conf: {error.text}", *error.details)))

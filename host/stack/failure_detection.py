@@ -1,4 +1,4 @@
-"""Sets the time after which a silent node is declared lost. The caller holds the cluster-wide lock."""
+"""Sets the time after which a silent node is declared lost."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from host.corosync.config_rollout import Rollout
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
-from manage.actions.heartbeat_timing import missing_ms, propose, set_times, times_of
+from manage.actions.cluster_lock import require_change_allowed
+from manage.actions.heartbeat_timing import keepalive_for, missing_ms, propose, set_times, times_of
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
+    runs_exclusively,
 )
 
 
@@ -24,6 +26,7 @@ class NewTimeout(Struct, frozen=True):
     timeout_ms: int
 
 
+@runs_exclusively("'crm cluster timing'", idempotent=True)
 def set_deadtime(context: ProcedureContext, given_ms: int | None) -> NewTimeout:
     """Set the deadtime of the native stack, by default to the proposed value. Raises Failure or ClientError."""
     client = context.backend.client()
@@ -48,11 +51,15 @@ def set_deadtime(context: ProcedureContext, given_ms: int | None) -> NewTimeout:
     if is_shorter and deadtime_ms < proposal.deadtime_ms and not context.force:
         text = f"timing: {deadtime_ms}ms is not safe, expected {proposal.deadtime_ms}ms or more: {proposal.why}"
         raise ProcedureError(text, ("use 'crm -F' to set it anyway",))
+    wanted = keepalive_for(deadtime_ms), deadtime_ms
+    if {(each.keepalive_ms, each.deadtime_ms) for each in nodes.values()} != {wanted}:
+        require_change_allowed()
     if not context.dry_run:
         set_times(client, nodes, deadtime_ms)
     return NewTimeout(list(nodes), deadtime_ms)
 
 
+@runs_exclusively("'crm cluster timing'", idempotent=True)
 def set_token(context: ProcedureContext, token_ms: int) -> NewTimeout:
     """Set Corosync's token timeout. Raises Failure."""
     rollout = Rollout(context.backend.client(), force=context.force)

@@ -1,4 +1,4 @@
-"""Replaces the cluster's key, and Corosync's key if Corosync is the stack."""
+"""Replaces the cluster's key and Corosync's key, or the certificate authority for remote nodes."""
 
 from __future__ import annotations
 
@@ -8,12 +8,14 @@ from crmd.client_errors import ClientError
 from heartbeat.config.ha_cf import read_ha_cf
 from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
+from host.joining.ca_rotation import LeftOut, rotate_authority
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.key_rotation import rotate_key
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
+    runs_exclusively,
 )
 
 
@@ -24,8 +26,9 @@ class OutdatedKeys(Struct, frozen=True):
     arbiter: str
 
 
+@runs_exclusively("'crm cluster rotate-key'")
 def rotate_keys(context: ProcedureContext) -> OutdatedKeys:
-    """Install new keys on all members. The caller holds the cluster-wide lock. Raises Failure."""
+    """Install new keys on all members. Raises Failure."""
     if context.backend.live and local_corosync.is_engine():
         # Rotate Corosync's key first, because our new key is distributed through Corosync.
         Rollout(context.backend.client()).rotate_key()
@@ -36,3 +39,13 @@ def rotate_keys(context: ProcedureContext) -> OutdatedKeys:
         raise ProcedureError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
     return OutdatedKeys(off, config.arbiter.name if config is not None and config.arbiter is not None else "")
+
+
+@runs_exclusively("'crm cluster rotate-key'")
+def rotate_remote_authority(context: ProcedureContext) -> LeftOut:
+    """Replace the certificate authority for remote nodes. Return the machines that missed it. Raises Failure."""
+    config = NodeDirectories.from_environment().config
+    try:
+        return rotate_authority(config, context.backend, context.info, force=context.force)
+    except ClientError as error:
+        raise ProcedureError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None

@@ -1,4 +1,4 @@
-"""Changes Corosync's links and node addresses on all members."""
+"""Changes node addresses and Corosync's links on all members."""
 
 from __future__ import annotations
 
@@ -7,17 +7,21 @@ from contextlib import contextmanager
 
 from msgspec import Struct
 
+from crmd.client import ClientError
 from heartbeat.config.corosync_conf import BadConf, Section
 from heartbeat.corosync import service_control
+from heartbeat.file_changes import MoveAddress
 from host.corosync import link_settings, local_corosync, node_list
 from host.corosync.config_change_risks import Risk
 from host.corosync.config_rollout import Rollout, refuse
 from host.corosync.link_rollout import LinkRollout
+from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.node_addresses import has_address
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
     exclusive,
+    runs_exclusively,
 )
 from manage.cib_backend import BackendError, read_cib
 from manage.common.tool_error import Failure
@@ -63,7 +67,26 @@ def remove(context: ProcedureContext, existing: str) -> LinkChange:
         return LinkChange(number, before, node_list.without_link(before, number))
 
 
-def change_corosync_address(context: ProcedureContext, old: str, new: str) -> None:
+@runs_exclusively("'crm cluster address'", idempotent=True)
+def change_address(context: ProcedureContext, old: str, new: str) -> None:
+    """Replace a node's address in the files of the cluster stack. Raises Failure."""
+    if local_corosync.is_engine():
+        _change_corosync_address(context, old, new)
+        return
+    change, client = MoveAddress(old, new), context.backend.client()
+    try:
+        if any(each.taken.changes for each in client.change_files(change, trial=True).members):
+            require_change_allowed()
+        answer = client.change_files(change)
+    except ClientError as error:
+        raise ProcedureError(error.text, error.details, error.rc) from None
+    if answer.problems:
+        text = "the address was not changed on all members: fix the problem and run the command again"
+        raise ProcedureError(text, answer.problems)
+    context.info(f"all members now use {new} instead of {old}")
+
+
+def _change_corosync_address(context: ProcedureContext, old: str, new: str) -> None:
     """Replace a node address in corosync.conf on all members, or only locally if this node is stopped."""
     root = local_corosync.read_root()
     with local_corosync.conf_errors_as_failure():
@@ -97,7 +120,7 @@ def change_corosync_address(context: ProcedureContext, old: str, new: str) -> No
 def _changing(context: ProcedureContext, command: str) -> Iterator[Rollout]:
     if (transport := local_corosync.read_root().get("totem.transport", "knet")) != "knet":
         raise ProcedureError(f"link {command} requires the knet transport, but this cluster uses {transport}")
-    with exclusive(context, f"'crm corosync link {command}'"):
+    with exclusive(context, f"'crm corosync link {command}'", idempotent=True):
         try:
             yield Rollout(context.backend.client(), force=context.force)
         except BadConf as error:

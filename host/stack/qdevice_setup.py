@@ -21,9 +21,11 @@ from host.joining.setup_steps import warn_offline_nodes
 from host.stack import single_node_restart
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
+from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
+    runs_exclusively,
 )
 from manage.actions.run_on_nodes import STEP_S, NodeResult, run_everywhere, run_on
 from manage.actions.ssh_logins import Login, SshLogins
@@ -82,6 +84,8 @@ def set_up(context: ProcedureContext, wanted: QdeviceSetup, logins: SshLogins) -
         text = quorum_device.with_device(rollout.text, device)
     if is_configured and text != rollout.text:
         raise ProcedureError("the cluster has a different quorum device: run 'crm cluster remove --qdevice' first")
+    if not is_configured or _needs_certificate(context, wanted, device):
+        require_change_allowed()
     # After a reload, a single node would have no quorum until the device votes.
     needs_restart = len(members) == 1 and not is_configured
     if needs_restart:
@@ -146,6 +150,7 @@ def _require_response(device: Device, *details: str) -> None:
         raise ProcedureError(f"{device.host} does not respond on port {device.port}: {reason}", (way, *details))
 
 
+@runs_exclusively("'crm cluster remove'")
 def remove(context: ProcedureContext, *, agreed: bool) -> None:
     """Remove the quorum device from a running cluster."""
     rollout = _whole_cluster(context, allow_offline=context.force)

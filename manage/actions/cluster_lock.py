@@ -19,7 +19,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from contextvars import ContextVar
 
 from cib.document import Document
@@ -42,25 +42,38 @@ STALE_S = 60.0
 WAIT_S_MAX = 1800.0
 HANDOVER_WAIT_S = 10.0
 """How long a procedure that has already made its plan waits for the lock."""
-_is_held: ContextVar[bool] = ContextVar("is_held", default=False)
+_held: ContextVar[ClusterLock | None] = ContextVar("held", default=None)
 
 
 @contextmanager
-def locked(purpose: str, notify: Callable[[str], None], wait_s: float = WAIT_S_MAX) -> Iterator[None]:
+def locked(
+    purpose: str, notify: Callable[[str], None], wait_s: float = WAIT_S_MAX, *, idempotent: bool = False
+) -> Iterator[None]:
     """Hold the lock during a `with` block. Blocks may be nested. Raises Failure.
 
     `notify` receives a message while the lock is busy. A machine that is not a running member takes no lock.
+
+    An `idempotent` block may find that it has nothing to do, so it also runs during a drill or a rolling restart. It
+    must call `require_change_allowed` before it changes a node.
     """
-    if _is_held.get() or not _is_running_member():
+    with ExitStack() as stack:
+        if _held.get() is None and _is_running_member():
+            lock = ClusterLock(purpose, _connect_locally, wait_s=wait_s)
+            stack.callback(lock.release)
+            stack.callback(_held.reset, _held.set(lock))
+            _wait(lock.try_claim, notify)
+        if not idempotent:
+            require_change_allowed()
         yield
-        return
-    lock, token = ClusterLock(purpose, _connect_locally, wait_s=wait_s), _is_held.set(True)
+
+
+def require_change_allowed() -> None:
+    """Raise Failure if the enclosing `locked` block runs during a drill or a rolling restart."""
     try:
-        _wait(lock.try_acquire, notify)
-        yield
-    finally:
-        _is_held.reset(token)
-        lock.release()
+        if (lock := _held.get()) is not None:
+            lock.reject_recorded_holder()
+    except ClientError as error:
+        raise Failure(error.rc, error.text, error.details) from None
 
 
 def wait_until_free(notify: Callable[[str], None]) -> None:
@@ -141,12 +154,18 @@ class ClusterLock:
         self._name = PREFIX + os.urandom(6).hex()
         self._deadline = self._clock() + wait_s
         self._first_seen: dict[tuple[str, str], float] = {}
-        self._is_claimed = False
+        self._is_claimed = self._may_change = False
         self._released = threading.Event()
         self._renewer = threading.Thread(target=self._keep_renewing, daemon=True)
 
     def try_acquire(self) -> str:
         """Try to take the lock. Return an empty string on success, or else the `holder`."""
+        if not (holder := self.try_claim()):
+            self.reject_recorded_holder()
+        return holder
+
+    def try_claim(self) -> str:
+        """Like `try_acquire`, but ignore a running drill or rolling restart. No new one can begin during the claim."""
         if holder := self.holder():
             return holder
         self._is_claimed = True
@@ -154,7 +173,6 @@ class ClusterLock:
         if competitor := self._other_claim():
             self._write(None)
             return competitor
-        self._reject_recorded_holder()
         self._renewer.start()
         return ""
 
@@ -165,18 +183,19 @@ class ClusterLock:
             raise ClientError(exit_codes.TRY_AGAIN, f"{holder} is still in progress: try again when it has finished")
         return holder
 
-    def _reject_recorded_holder(self) -> None:
+    def reject_recorded_holder(self) -> None:
         """Raise ClientError during a drill or a rolling restart, which may take too long to wait for.
 
         Repairs must remain possible. A record therefore does not count if its run has stopped, or if the cluster has no
         quorum, without which the run can neither continue nor be aborted.
         """
+        if self._may_change:  # A procedure that has begun its changes must be able to finish or undo them.
+            return
         with self._connect() as client:
-            if not client.state().quorate:
-                return
-            document = Document.from_bytes(client.query(), "the CIB")
-        if text := _recorded_holder(document, with_stopped=False):
+            document = Document.from_bytes(client.query(), "the CIB") if client.state().quorate else None
+        if document is not None and (text := _recorded_holder(document, with_stopped=False)):
             raise ClientError(exit_codes.EXISTS, text)
+        self._may_change = True
 
     def renew(self) -> None:
         """Change the claim, so that other processes do not treat it as abandoned.

@@ -7,15 +7,19 @@ a typed result, and raises Failure. It reaches machines through `manage.actions.
 from __future__ import annotations
 
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import Protocol
+from functools import wraps
+from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from ipc import exit_codes
 from manage.actions import cluster_lock
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.cib_backend import Backend
 from manage.common.tool_error import Failure
+
+_P = ParamSpec("_P")
+_R = TypeVar("_R")
 
 
 class ProcedureContext(Protocol):
@@ -56,11 +60,32 @@ def require_approval(context: ProcedureContext, question: str, refusal: str = "n
         raise ProcedureError(f"{refusal}: confirm at the prompt, or use -y")
 
 
-def exclusive(context: ProcedureContext, purpose: str) -> AbstractContextManager[None]:
-    """Hold the cluster-wide lock during a `with` block, unless the run cannot change the cluster. Raises Failure."""
+def exclusive(context: ProcedureContext, purpose: str, *, idempotent: bool = False) -> AbstractContextManager[None]:
+    """Hold the cluster-wide lock during a `with` block, unless the run cannot change the cluster. Raises Failure.
+
+    See `cluster_lock.locked` for `idempotent`.
+    """
     if not context.backend.live or context.dry_run:
         return nullcontext()
-    return cluster_lock.locked(purpose, context.info)
+    return cluster_lock.locked(purpose, context.info, idempotent=idempotent)
+
+
+def runs_exclusively(
+    purpose: str, *, idempotent: bool = False
+) -> Callable[[Callable[Concatenate[ProcedureContext, _P], _R]], Callable[Concatenate[ProcedureContext, _P], _R]]:
+    """Return a decorator that runs a whole procedure inside `exclusive`."""
+
+    def decorate(
+        procedure: Callable[Concatenate[ProcedureContext, _P], _R],
+    ) -> Callable[Concatenate[ProcedureContext, _P], _R]:
+        @wraps(procedure)
+        def run(context: ProcedureContext, /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
+            with exclusive(context, purpose, idempotent=idempotent):
+                return procedure(context, *args, **kwargs)
+
+        return run
+
+    return decorate
 
 
 def settle(context: ProcedureContext) -> None:

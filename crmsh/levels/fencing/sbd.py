@@ -216,7 +216,7 @@ def _serialised(run: Run) -> Run:
 
     @with_confirmation_flags
     def serialised(session: ShellSession, arguments: list[str]) -> None:
-        with nullcontext() if arguments[:1] == ["show"] else exclusive(session, "'crm cluster init sbd'"):
+        with nullcontext() if arguments[:1] == ["show"] else exclusive(session, "'crm sbd'", idempotent=True):
             run(session, arguments)
 
     return serialised

@@ -41,7 +41,7 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     options = parse_arguments(arguments)
     with applied(session, options) as logins, ExitStack() as stack:
         if stage := next((each for each in STAGES if each.name in options.words), None):
-            with exclusive(session, "'crm cluster init'"):
+            with exclusive(session, "'crm cluster init'", idempotent=stage.is_idempotent):
                 stage.check(session, options, logins)
                 stage.set_up(session, options, logins)
             return

@@ -49,6 +49,8 @@ class Stage(Struct, frozen=True):
     needs_corosync: bool = False
     shared: tuple[Option, ...] = ()
     """The `options` that another stage has too, and that therefore do not select this stage."""
+    is_idempotent: bool = False
+    """Whether the stage may be repeated during a drill or a rolling restart. See `cluster_lock.locked`."""
 
 
 def _without_ssh(step: Callable[[ShellSession, Parsed], object]) -> Step:
@@ -56,14 +58,15 @@ def _without_ssh(step: Callable[[ShellSession, Parsed], object]) -> Step:
 
 
 STAGES = (
-    Stage("ssh", (), lambda *_: None, lambda session, *_: ssh_access.set_up_cluster(session)),
-    Stage("firewalld", (), lambda *_: None, lambda session, *_: firewall.open_ports(session)),
+    Stage("ssh", (), lambda *_: None, lambda session, *_: ssh_access.set_up_cluster(session), is_idempotent=True),
+    Stage("firewalld", (), lambda *_: None, lambda session, *_: firewall.open_ports(session), is_idempotent=True),
     Stage(
         cluster_qdevice.STAGE,
         cluster_qdevice.OPTIONS,
         cluster_qdevice.check,
         cluster_qdevice.set_up,
         needs_corosync=True,
+        is_idempotent=True,
     ),
     Stage(
         cluster_init_sbd.STAGE,

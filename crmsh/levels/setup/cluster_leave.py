@@ -5,12 +5,10 @@ from __future__ import annotations
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import with_confirmation_flags
 from heartbeat.config.ha_cf_values import BadValue, host
-from heartbeat.file_changes import MoveAddress
-from host.corosync import local_corosync
 from host.joining.machine_setup import runs_on_remote_node
-from host.setup.leave import change_files, leave_as_member
+from host.setup.leave import leave_as_member
 from host.setup.remote_nodes import leave_as_remote
-from host.stack.links import change_corosync_address
+from host.stack.links import change_address
 
 
 @with_confirmation_flags
@@ -32,8 +30,4 @@ def address(session: ShellSession, arguments: list[str]) -> None:
         old, new = map(host, arguments)
     except BadValue as error:
         raise CommandError(f"address: '{error.value}': expected {error.expected}") from None
-    if local_corosync.is_engine():
-        change_corosync_address(session, old, new)
-        return
-    change_files(session, MoveAddress(old, new))
-    session.info(f"all members now use {new} instead of {old}")
+    change_address(session, old, new)

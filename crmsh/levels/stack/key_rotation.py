@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import shlex
 
-from crmd.client_errors import ClientError
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from host.joining.ca_rotation import rotate_authority
 from host.joining.machine_setup import reject_on_remote_node
-from host.stack.key_rotation import rotate_keys
+from host.stack.key_rotation import rotate_keys, rotate_remote_authority
 from ipc.files.node_directories import NodeDirectories
 
 
@@ -39,10 +37,7 @@ def _rotate_remote_authority(session: ShellSession, option: str) -> None:
         session.info("a new certificate authority would replace the old one on all members and remote nodes")
         return
     config = NodeDirectories.from_environment().config
-    try:
-        left_out = rotate_authority(config, session.backend, session.info, force=session.force)
-    except ClientError as error:
-        raise CommandError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
+    left_out = rotate_remote_authority(session)
     for name in left_out.members:
         text = f"{name} is offline and can no longer connect to remote nodes: remove {config / DIRECTORY} on it"
         session.warning(f"{text} before you start that node, so that it fetches the new CA certificate")

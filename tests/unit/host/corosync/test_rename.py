@@ -16,7 +16,7 @@ def rename(tmp_path, monkeypatch):
     path = tmp_path / "corosync.conf"
     monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(path))
     monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
-    monkeypatch.setattr("manage.actions.cluster_lock.locked", lambda *_: nullcontext())
+    monkeypatch.setattr("manage.actions.cluster_lock.locked", lambda *_, **__: nullcontext())
     monkeypatch.setattr("host.setup.rename.set_property", Mock())
 
     def run(running=2, agent="Dummy", setting=(), dry_run=False):
