@@ -10,6 +10,7 @@ from crmd.client import Client, ClientError
 from host.corosync import service_control
 from host.joining import node_service_control
 from ipc import exit_codes
+from manage.actions import cluster_lock
 from manage.actions.procedure import ProcedureError
 from manage.cib_backend import Backend
 
@@ -37,17 +38,22 @@ def restart_and_wait(
     """Call `restart`, and wait until `nodes` are members again under a DC and `is_ready` holds.
 
     `restart` may return before other nodes have stopped, because only a new incarnation of a node counts. `backend` is
-    reconnected. Raises NotRejoined, or the error of `restart`.
+    reconnected, and a caller that holds the cluster-wide lock keeps it. Raises NotRejoined, or the error of `restart`.
     """
     try:
         with Client.connect() as client:
             before = _incarnations(client)
     except ClientError:
         before = {}
-    try:
-        restart()
-    finally:
-        backend.disconnect()
+    with cluster_lock.kept_during_restart(nodes):
+        try:
+            restart()
+        finally:
+            backend.disconnect()
+        _wait_until_rejoined(nodes, before, is_ready)
+
+
+def _wait_until_rejoined(nodes: Sequence[str], before: dict[str, int], is_ready: Callable[[Client], bool]) -> None:
     started = answered = time.monotonic()
     missing = list(nodes)
     while time.monotonic() < min(started + REJOIN_S_MAX, answered + _CONTROLLER_S_MAX):

@@ -30,12 +30,13 @@ from crmd.peer_messages import PRIVATE_ATTRIBUTES
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from manage.actions import rolling_restart_record
 from manage.cib_backend import Backend
 from manage.common.tool_error import Failure
 
 PREFIX = "membership-lock-"
-"""The start of a claim's attribute name, which released versions use too."""
+"""The start of a claim's attribute name, which released versions use too. The value is `[ORIGIN@]TIME PURPOSE`."""
 RENEW_S = 5.0
 STALE_S = 60.0
 """A claim that stays unchanged for this long is abandoned. A renewal can wait 30 seconds for a new DC."""
@@ -74,6 +75,22 @@ def require_change_allowed() -> None:
             lock.reject_recorded_holder()
     except ClientError as error:
         raise Failure(error.rc, error.text, error.details) from None
+
+
+@contextmanager
+def kept_during_restart(nodes: Sequence[str]) -> Iterator[None]:
+    """Keep the lock of the enclosing `locked` block while `nodes` restart and rejoin. Raises Failure.
+
+    A claim disappears with its node, so another member holds a copy meanwhile. The copy cannot be renewed while this
+    node is down, and no copy survives a restart of all nodes. The lock is therefore taken again afterwards.
+    """
+    if (lock := _held.get()) is None or local_node_name() not in nodes:
+        yield
+        return
+    with suppress(ClientError):  # A node that has failed to start must still be restarted.
+        lock.prepare_restart(nodes)
+    yield
+    _wait(lock.try_claim, lambda _: None)
 
 
 def wait_until_free(notify: Callable[[str], None]) -> None:
@@ -155,6 +172,7 @@ class ClusterLock:
         self._deadline = self._clock() + wait_s
         self._first_seen: dict[tuple[str, str], float] = {}
         self._is_claimed = self._may_change = False
+        self._copy_on = ""
         self._released = threading.Event()
         self._renewer = threading.Thread(target=self._keep_renewing, daemon=True)
 
@@ -173,8 +191,16 @@ class ClusterLock:
         if competitor := self._other_claim():
             self._write(None)
             return competitor
-        self._renewer.start()
+        if not self._renewer.is_alive():
+            self._renewer.start()
         return ""
+
+    def prepare_restart(self, nodes: Sequence[str]) -> None:
+        """Copy the claim to a member that is not among `nodes`, and allow a new wait for the lock."""
+        self._deadline = self._clock() + WAIT_S_MAX
+        with self._connect() as client:
+            self._copy_on = next((name for name in client.state().members if name not in nodes), "")
+        self.renew()
 
     def holder(self) -> str:
         """Describe the other command that holds the lock, or return "". Raises ClientError after too long a wait."""
@@ -234,6 +260,9 @@ class ClusterLock:
     def _write(self, value: str | None) -> None:
         with self._connect() as client:
             client.update_attribute(self._name, value, lifetime="reboot", private=True)
+            if self._copy_on and self._copy_on in client.state().members:
+                copy = value and f"{local_node_name()}@{value}"
+                client.update_attribute(self._name, copy, node=self._copy_on, lifetime="reboot", private=True)
 
     def _other_claim(self) -> str:
         """Return what another process is doing, such as "the join of n3", if it holds or is acquiring the lock.
@@ -246,7 +275,8 @@ class ClusterLock:
                 if not name.startswith(PREFIX) or name == self._name:
                     continue
                 if now - self._first_seen.setdefault((name, value), now) < STALE_S:
-                    holder = f"{value.partition(' ')[2]} (started on {node})"
+                    stamp, _, purpose = value.partition(" ")
+                    holder = f"{purpose} (started on {stamp.rpartition('@')[0] or node})"
                 else:
                     client.update_attribute(name, None, node=node, lifetime="reboot", private=True)
         return holder
