@@ -81,7 +81,14 @@ class CreationResult(Struct, frozen=True):
     others: tuple[str, ...]
 
 
-def keep_existing(context: ProcedureContext, name: str, engine: Engine | None) -> SetupResult | None:
+class ExistingCluster(Struct, frozen=True):
+    """The result of a repeated setup, with the description of a dry run's pending work."""
+
+    result: SetupResult
+    preview: str = ""
+
+
+def keep_existing(context: ProcedureContext, name: str, engine: Engine | None) -> ExistingCluster | None:
     """Handle `crm cluster init` on a machine that already has a cluster.
 
     Check that the cluster matches the options, and finish or roll back an interrupted setup. Return None if the caller
@@ -92,8 +99,7 @@ def keep_existing(context: ProcedureContext, name: str, engine: Engine | None) -
     # An interrupted setup that got this far may have been in use ever since, so it must not be rolled back.
     if setup.interrupted and not (setup.cluster or len(setup.nodes) > 1):
         if context.dry_run:
-            context.info("an interrupted setup would be rolled back and repeated")
-            return SetupResult("changed")
+            return ExistingCluster(SetupResult("changed"), "an interrupted setup would be rolled back and repeated")
         roll_back_interrupted_join(context, entrance)
         setup = machine_setup(context.backend)
     if setup.state in ("new", "remote"):  # `check_machine` rejects a remote node.
@@ -101,12 +107,12 @@ def keep_existing(context: ProcedureContext, name: str, engine: Engine | None) -
     _require_same_cluster(setup, name, engine)
     if not setup.interrupted:
         text = f"{setup.node} already belongs to {setup.cluster or 'a cluster'}"
-        return report_unchanged(context, text, is_stopped=setup.state == "stopped")
+        return ExistingCluster(report_unchanged(context, text, is_stopped=setup.state == "stopped"))
     if not context.dry_run:
         if setup.state == "stopped":
             node_service_control.start()
         finish(context, entrance)
-    return SetupResult("changed")
+    return ExistingCluster(SetupResult("changed"))
 
 
 def _require_same_cluster(setup: MachineSetup, name: str, engine: Engine | None) -> None:

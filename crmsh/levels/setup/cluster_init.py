@@ -47,8 +47,8 @@ def init(session: ShellSession, arguments: list[str]) -> None:
             return
         wishes = for_new_cluster(options)
         stack.enter_context(name_for_setup(options))
-        if wishes.if_needed and (result := creation.keep_existing(session, wishes.name, wishes.engine)):
-            session.report(result)
+        if wishes.if_needed and (existing := creation.keep_existing(session, wishes.name, wishes.engine)):
+            session.report(existing.result, existing.preview)
             return
         creation.check_machine(session, wishes.engine or "heartbeat")
         if not options.has("firewalld"):
