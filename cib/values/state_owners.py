@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import NamedTuple
 from urllib.parse import parse_qsl
 
-from cib.values.attribute_names import DRILL, DRILL_STANDBY, ROLLING_RESTART
+from cib.values.attribute_names import DRILL, DRILL_STANDBY, REMOVAL, ROLLING_RESTART
 from cib.values.other_manager_attribute import ENGINE, LIFE, OTHER_MANAGER, from_text
 
 AttributesByNode = Mapping[str, Mapping[str, str]]
@@ -22,6 +22,7 @@ class Procedure(StrEnum):
     DRILL = "drill"
     ROLLING_RESTART = "rolling-restart"
     STOPPED_ROLLING_RESTART = "rolling-restart-stopped"
+    REMOVAL = "removal"
     STACK_SWITCH = "stack-switch"
     ADOPTION = "adoption"
     ADOPTION_ROLLBACK = "adoption-rollback"
@@ -32,7 +33,7 @@ class StateOwner(NamedTuple):
 
     procedure: Procedure
     subject: str = ""
-    """The node on which the procedure continues, or the target of a stack switch."""
+    """The node on which the procedure continues, the node that is being removed, or the target of a stack switch."""
 
 
 def standby_owner(node: str, attributes: AttributesByNode) -> StateOwner | None:
@@ -49,7 +50,7 @@ def standby_owner(node: str, attributes: AttributesByNode) -> StateOwner | None:
             return StateOwner(
                 Procedure.STOPPED_ROLLING_RESTART if is_stopped else Procedure.ROLLING_RESTART, coordinator
             )
-    return None
+    return StateOwner(Procedure.REMOVAL, node) if is_marked and REMOVAL in own else None
 
 
 def maintenance_owner(attributes: AttributesByNode) -> StateOwner | None:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from functools import partial
 
-from cib.configuration import voters
+from cib.configuration import node_id, voters
+from cib.typed_views.status_view import transient_attributes
+from cib.values.attribute_names import DRILL_STANDBY, REMOVAL
+from cib.values.scalars import is_true
 from crmd.client import ClientError
 from heartbeat.file_changes import FileChange, RemoveNode
 from host.corosync import local_corosync
@@ -49,10 +52,13 @@ def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
 def evacuate_node(context: ProcedureContext, name: str, force: bool) -> None:
     """Put a node in standby and wait for its resources to move.
 
-    If a resource remains and `force` is not set, end the standby and raise ProcedureError.
+    If a resource remains and `force` is not set, end the standby and raise ProcedureError. The standby is marked as
+    the removal's own, so a later run can end it too. A standby that a user has set never ends.
     """
-    change_attribute(context.backend, name, "standby", "on", "reboot")
     try:
+        if not is_true(_transient(context, name).get("standby")):
+            change_attribute(context.backend, name, REMOVAL, "true", "reboot")
+            change_attribute(context.backend, name, "standby", DRILL_STANDBY, "reboot")
         settle(context)
         left = running_on(read_cib(context.backend), name)
         if left and not force:
@@ -60,8 +66,16 @@ def evacuate_node(context: ProcedureContext, name: str, force: bool) -> None:
                 f"cannot move {', '.join(left)} to another node: use -F to stop these resources instead"
             )
     except BaseException:
-        change_attribute(context.backend, name, "standby", None, "reboot")
+        if REMOVAL in (attributes := _transient(context, name)):
+            if attributes.get("standby") == DRILL_STANDBY:
+                change_attribute(context.backend, name, "standby", None, "reboot")
+            change_attribute(context.backend, name, REMOVAL, None, "reboot")
         raise
+
+
+def _transient(context: ProcedureContext, name: str) -> dict[str, str]:
+    document = context.backend.parsed()
+    return transient_attributes(document, node_id(document, name))
 
 
 def change_files(context: ProcedureContext, change: FileChange) -> None:

@@ -16,7 +16,8 @@ from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import delete_node_status, remove_node
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
-from manage.actions.resource_parameters import find_resource, set_parameter
+from manage.actions.resource_parameters import find_resource
+from manage.actions.temporary_stops import stop_temporarily
 from manage.cib_backend import BackendError, read_cib
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.working_copy import WorkingCopy
@@ -66,7 +67,7 @@ def remove_remote_node(context: ProcedureContext, name: str) -> None:
     known = remote_nodes(context.backend.parsed()).get(name)
     if known is not None and not known.launcher and context.backend.live and not context.dry_run:
         # Stop the connection while it is still configured, so that the node disconnects cleanly and is not fenced.
-        edit(context.backend, partial(_stop_connection, name=name), context.force)
+        edit(context.backend, partial(stop_temporarily, name=name, procedure="remove"), context.force)
         settle(context)
         if not context.force and (holders := active_nodes(read_cib(context.backend), name)):
             text = f"the connection resource of {name} did not stop on {holders[0]}: run 'crm status' for the reason"
@@ -85,10 +86,6 @@ def remove_remote_node(context: ProcedureContext, name: str) -> None:
         context.info(
             f"{name} was removed and its certificate is no longer valid; run 'crm cluster leave' on that machine"
         )
-
-
-def _stop_connection(copy: WorkingCopy, name: str) -> None:
-    set_parameter(copy, find_resource(copy, name), "meta_attributes", "target-role", "Stopped")
 
 
 def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:

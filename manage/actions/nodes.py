@@ -10,6 +10,7 @@ from cib.configuration import LAST_NODE_ID, node_number, voteless_nodes
 from cib.requests import Request
 from cib.status import delete_foreign_attribute, set_transient_attribute
 from cib.tree.xml import Element, children, descendants, new_element, to_line
+from cib.values.attribute_names import REMOVAL
 from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, edit, read_copy
@@ -210,4 +211,6 @@ def end_standby(backend: Backend, name: str) -> bool:
         place = find_attribute(copy, node, "standby", lifetime)
         if place is not None and place.value != "off":
             change_attribute(backend, name, "standby", None if lifetime == "reboot" else "off", lifetime)
+    if find_attribute(copy, node, REMOVAL, "reboot") is not None:
+        change_attribute(backend, name, REMOVAL, None, "reboot")
     return was

@@ -11,7 +11,7 @@ from manage.actions.resource_parameters import find_resource, set_meta_of
 from manage.configuration.temporary_marks import STOP_INFIX, Procedure, StopMark
 from manage.configuration.working_copy import WorkingCopy
 
-_SAFE_TO_END: tuple[Procedure, ...] = ("apply", "restart")
+_SAFE_TO_END: tuple[Procedure, ...] = ("apply", "restart", "remove")
 """Any command may end the stops of these procedures. An SBD device must stay stopped until sbd runs again."""
 _ROLES = "meta_attributes/nvpair[@name='target-role']"
 _MARKED = finder(f"configuration/resources//{_ROLES}[@value='Stopped'][contains(@id, '{STOP_INFIX}')]")

@@ -14,19 +14,20 @@ from msgspec import Struct
 from cib.tree.xml import Element
 from manage.configuration.comments import comment_lines
 
-Procedure = Literal["apply", "restart", "move", "sbd"]
+Procedure = Literal["apply", "restart", "move", "sbd", "remove"]
 COMMANDS: dict[Procedure, str] = {
     "apply": "crm configure apply",
     "restart": "crm resource restart",
     "move": "crm resource move",
     "sbd": "crm sbd",
+    "remove": "crm cluster remove",
 }
 STOP_INFIX = "-stopped-by-"
 RESTART_SUFFIX = "-for-restart"
 MOVE_COMMENT = "# temporary: crm resource move"
 """A move is marked by a comment, because ACLs and other tools refer to its constraint by ID."""
 _UNSET = "unset"
-_STOP = re.compile(rf"(.+){STOP_INFIX}(apply|restart|sbd)-was-([A-Za-z]+)")
+_STOP = re.compile(rf"(.+){STOP_INFIX}(apply|restart|sbd|remove)-was-([A-Za-z]+)")
 
 
 class StopMark(Struct, frozen=True):

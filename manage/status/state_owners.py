@@ -8,6 +8,8 @@ from msgspec.structs import replace
 
 from cib.configuration import nodes
 from cib.document import Document
+from cib.typed_views.status_view import transient_attributes
+from cib.values.attribute_names import REMOVAL
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.state_owners import AttributesByNode, Procedure, StateOwner, maintenance_owner, standby_owner
 from manage.actions.rolling_restart_record import COMMAND
@@ -27,6 +29,9 @@ def owner_advice(owner: StateOwner) -> Remedy:
         case Procedure.STOPPED_ROLLING_RESTART:
             instruction = "End the stopped rolling restart with --abort, or fix the cause and resume"
             return advise(instruction, COMMAND, "--resume", on=owner.subject, risk="The node may be partly updated.")
+        case Procedure.REMOVAL:
+            instruction = "The node's removal has not finished. If that command has ended, repeat it or undo it"
+            return advise(instruction, "crm node online", owner.subject)
         case Procedure.STACK_SWITCH:
             return advise("Finish the change of the cluster stack first", "crm cluster engine", owner.subject)
         case Procedure.ADOPTION:
@@ -54,12 +59,18 @@ def online_warning(document: Document, node: str) -> str:
         return ""
     if owner.procedure is Procedure.DRILL:
         return f"{node} was in standby for a live drill, whose result is no longer valid"
+    if owner.procedure is Procedure.REMOVAL:
+        return f"{node} was in standby for an unfinished removal: make sure that the command is no longer running"
     details = advise("Show the details", COMMAND, "--status", on=owner.subject)
     return details.after(f"{node} was in standby for an unfinished rolling restart, and may be partly updated")
 
 
 def _attributes(document: Document) -> AttributesByNode:
-    return {each.uname: each.attributes for each in nodes(document)}
+    attributes = {each.uname: dict(each.attributes) for each in nodes(document)}
+    for state in document.root.iterfind("status/node_state"):
+        if REMOVAL in (transient := transient_attributes(document, state.get("id", ""))):
+            attributes.setdefault(state.get("uname", ""), {}).update(transient)
+    return attributes
 
 
 def _disturbed_owner(finding: Finding, attributes: AttributesByNode) -> StateOwner | None:
