@@ -12,6 +12,7 @@ from crmsh.levels.framework.command_framework import Command, CommandError, Leve
 from crmsh.levels.framework.command_progress import wait_until_idle
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
+from manage.actions.wait_for_controller import wait_for_controller
 from manage.cib_backend import BackendError
 
 if TYPE_CHECKING:
@@ -122,15 +123,7 @@ def wait(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"wait_for_startup: '{arguments[0]}' is not a number of seconds")
     limit_s = int(arguments[0]) if arguments else 60
     deadline = time.monotonic() + limit_s
-    while True:
-        # A controller that is still starting has no socket yet, so poll.
-        try:
-            session.backend.client()
-            break
-        except BackendError:
-            if time.monotonic() > deadline or not session.backend.live:
-                raise
-            time.sleep(0.1)
+    wait_for_controller(session.backend, limit_s)
     wait_until_idle(session, max(1000, int((deadline - time.monotonic()) * 1000)))
     if not session.backend.client().state().quorate:
         session.warning("this node is running, but has no quorum; run 'heartbeat status' to see why")

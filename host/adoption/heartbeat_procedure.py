@@ -8,11 +8,11 @@ from cib.document import Document
 from crmd.classic_import.to_cib import describe
 from host.adoption import from_heartbeat
 from host.adoption.migration_summary import MigrationSummary, refuse
-from host.joining.setup_steps import wait_for_controller
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.edit_configuration import set_property
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
+from manage.actions.wait_for_controller import wait_for_controller
 from manage.cib_backend import read_cib
 from manage.configuration.systemd_units_check import check_units
 from manage.status.queries import running_on
@@ -34,7 +34,7 @@ def migrate(context: ProcedureContext, preview: Callable[[MigrationSummary], Non
         return
     require_approval(context, "Migrate this node to Pacekeeper now? Its resources keep running")
     from_heartbeat.adopt(classic, directories, context.info)
-    wait_for_controller(context)
+    wait_for_controller(context.backend)
     context.info(f"{local_node_name()} has been migrated to Pacekeeper")
     if classic.active:
         names = ", then on ".join(classic.active)

@@ -21,11 +21,11 @@ from host.adoption.config_conversion import our_cib
 from host.adoption.from_pacemaker import PacemakerCluster
 from host.adoption.migration_summary import MigrationSummary, refuse
 from host.joining.member_admission import ask_status
-from host.joining.setup_steps import wait_for_controller
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name, host_name, local_node_name
 from manage.actions.edit_configuration import set_property
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
+from manage.actions.wait_for_controller import wait_for_controller
 from manage.cib_backend import BackendError
 from manage.configuration.systemd_units_check import check_units
 from manage.configuration.verify import verify_cib
@@ -56,7 +56,7 @@ def migrate(context: ProcedureContext, preview: Callable[[MigrationSummary], Non
 def _migrate(context: ProcedureContext, theirs: PacemakerCluster) -> None:
     require_approval(context, "Migrate this node to Pacekeeper now? Its resources keep running")
     left = from_pacemaker.adopt(theirs, NodeDirectories.from_environment(), context.info)
-    wait_for_controller(context)
+    wait_for_controller(context.backend)
     _transfer_tickets(context, left)
     if theirs.keeps_corosync:
         _wait_for_configuration(context)

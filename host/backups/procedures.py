@@ -14,7 +14,7 @@ from host.backups import creation, restoring, running_node_detection
 from host.backups.archive import BackupOrigin
 from host.backups.restore_plan import RestorePlan, plan_restore
 from host.joining import corosync_join
-from host.joining.bootstrap import RUNS_S_MAX
+from host.joining.bootstrap import RUNS_S_MAX, wait_until_it_runs
 from host.joining.config_file_transfer import JoinFiles
 from host.joining.host_facts import other_software, this_machine
 from host.joining.machine_setup import has_cluster
@@ -25,8 +25,6 @@ from ipc.files.node_directories import NodeDirectories
 from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 from manage.cib_backend import BackendError
 from manage.common.tool_error import Failure
-
-_POLL_S = 0.2
 
 
 def back_up(context: ProcedureContext, path: Path, *, is_trial: bool) -> list[str]:
@@ -161,15 +159,8 @@ def _report_next_steps(
 
 def _wait_for_dc(context: ProcedureContext) -> None:
     """Wait for a DC and quorum, so that the next command in a script finds a working cluster."""
-    until = time.monotonic() + RUNS_S_MAX
-    while time.monotonic() < until:
-        try:
-            state = context.backend.client().state()
-            if state.dc and state.quorate:
-                return
-        except BackendError:
-            pass  # the controller is starting
-        time.sleep(_POLL_S)
-    raise ProcedureError(
-        f"this node is restored, but has no DC after {RUNS_S_MAX:.0f} s: run 'heartbeat status' for the reason"
-    )
+    try:
+        wait_until_it_runs(context.backend)
+    except Failure:
+        text = f"this node is restored, but has no DC after {RUNS_S_MAX:.0f} s"
+        raise ProcedureError(f"{text}: run 'heartbeat status' for the reason") from None

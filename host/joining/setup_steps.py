@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 
 from crmd.remote_access.remote_node_certificates import is_remote_machine
@@ -20,8 +19,6 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.procedure import ProcedureContext, ProcedureError
 from manage.cib_backend import BackendError
-
-_ANSWERS_S_MAX = 60.0
 
 
 def refuse_findings(context: ProcedureContext, found: Sequence[Finding], consequence: str) -> None:
@@ -111,19 +108,6 @@ def finish(context: ProcedureContext, entrance: JoinFiles) -> None:
     if not (remoted_control.enable(wanted=True) if is_remote else node_service_control.enable()):
         command = "crm cluster start" if is_remote else "heartbeat start"
         context.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
-
-
-def wait_for_controller(context: ProcedureContext) -> None:
-    """Wait until the newly started controller responds. Raise BackendError on timeout."""
-    until = time.monotonic() + _ANSWERS_S_MAX
-    while True:
-        try:
-            context.backend.client().state()
-            return
-        except BackendError:
-            if time.monotonic() > until:
-                raise
-            time.sleep(0.1)
 
 
 def warn_offline_nodes(context: ProcedureContext, off: Sequence[str]) -> None:
