@@ -1,7 +1,8 @@
 """Simulates node failures by running the scheduler repeatedly until no actions remain.
 
 Each scenario starts from the cached result for the current state (`pengine.incremental_scheduler`), so only the
-affected resources are scheduled again.
+affected resources are scheduled again. Every prediction of a node loss uses this module. To obtain a CIB in which all
+pending actions have succeeded, use `manage.simulation.settled_cib`, which schedules every resource and rewrites XML.
 """
 
 from __future__ import annotations
