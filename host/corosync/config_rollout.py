@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from functools import reduce
 
 from cib.document import Document
@@ -142,7 +143,7 @@ class Rollout:
             self._put(between)
             self._reload()
         finally:
-            self._put(text)
+            self._put(text, undo=False)
         self._reload()
 
     def unconnected(self, links: Collection[int]) -> tuple[str, ...]:
@@ -208,7 +209,7 @@ class Rollout:
         locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
         self._put(meanwhile, boxes=tuple(KeyBox(node, wrap_key(key, lock)) for node, lock in locks.items()))
         self._reload()
-        self._put(text)
+        self._put(text, undo=False)
         self._reload()
 
     def refuse_other_encryption(self) -> None:
@@ -266,12 +267,22 @@ class Rollout:
         )
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
-    def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
+    def _put(
+        self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False, undo: bool = True
+    ) -> None:
+        """Write corosync.conf on all members.
+
+        If only some members can write it, restore the previous file, because differing files would block the next
+        attempt. Clear `undo` if the previous file is a temporary one.
+        """
         require_change_allowed()
         if not (boxes or self.with_different_conf):  # A member with a different file reports that itself.
             self.refuse_other_encryption()
         answer = self._request(PutRingFiles(encoded(text), config_digest(self.root), boxes, leaving), trial=trial)
         if answer.problems:
+            if undo and not trial and any(each.taken.ok for each in answer.members):
+                with suppress(Failure):
+                    self._request(PutRingFiles(encoded(self.text), config_digest(parse(text))), trial=False)
             way = "Corosync was not reloaded. Fix the following problems and repeat the command"
             raise Failure(exit_codes.ERROR, f"some members rejected the change. {way}", answer.problems)
         if not trial:
