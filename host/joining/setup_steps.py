@@ -88,12 +88,25 @@ def finish(context: ProcedureContext, entrance: JoinFiles) -> None:
     """
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     withdraw(NodeDirectories.from_environment())  # A token of the previous cluster must not admit a node to this one.
+    # Commit last, so that repeating a killed command still enables the node.
+    try:
+        _enable(context, is_remote=is_remote)
+    except Exception:
+        _commit(context, entrance, is_remote=is_remote)  # The node runs, so no later command may roll it back.
+        raise
+    _commit(context, entrance, is_remote=is_remote)
+
+
+def _commit(context: ProcedureContext, entrance: JoinFiles, *, is_remote: bool) -> None:
     sbd_join.commit()
     for kept in entrance.commit():
         is_of_cluster = not (is_remote or kept.startswith(str(config_files.DIRECTORY)))
         context.info(
             f"the files {'of the previous cluster' if is_of_cluster else 'that were replaced'} are now in {kept}"
         )
+
+
+def _enable(context: ProcedureContext, *, is_remote: bool) -> None:
     try:
         if aside := claim():
             names = f"{len(aside)} commands, such as {aside[0].name}, now run Pacekeeper's tools"
