@@ -79,8 +79,10 @@ def _transient(context: ProcedureContext, name: str) -> dict[str, str]:
 
 
 def change_files(context: ProcedureContext, change: FileChange) -> None:
-    """Apply a change to the configuration files of all members and reload them. Raise BackendError on failure."""
+    """Apply a change to the configuration files of all members and reload them. Raise BackendError if it is refused."""
     try:
-        context.backend.client().change_files(change)
+        answer = context.backend.client().change_files(change)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
+    for problem in answer.problems:
+        context.warning(f"ha.cf was not updated on {problem}: fix the problem, then run 'crm cluster check' there")

@@ -329,7 +329,8 @@ def _remove_from_ha_cf(context: ProcedureContext, name: str, ha_cf: str) -> dict
         except ClientError:
             pass  # a member with an earlier version does not support this; edit the files instead
         else:
-            return dict.fromkeys(told.off, "is offline")
+            failed = {each.node: "; ".join(each.taken.problems) for each in told.members if not each.taken.ok}
+            return dict.fromkeys(told.off, "is offline") | failed
     nodes = list(voters(context.backend.parsed()))
     return change_file(nodes, ha_cf, partial(without_node, node=name, addresses=addresses))
 
