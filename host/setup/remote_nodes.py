@@ -80,8 +80,9 @@ def remove_remote_node(context: ProcedureContext, name: str) -> None:
         # Members in standby or offline keep the connection's history. The scheduler would infer a node from that
         # history, and fence the node once it has no status.
         context.backend.client().cleanup(name, refresh=True)
-    edit(context.backend, partial(_remove_entry, name=name), context.force)
     delete_node_status(context.backend, name, name)
+    # Remove the entry last, because a repeated command finds the node by it.
+    edit(context.backend, partial(_remove_entry, name=name), context.force)
     if not context.dry_run:
         context.info(
             f"{name} was removed and its certificate is no longer valid; run 'crm cluster leave' on that machine"
