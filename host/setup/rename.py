@@ -15,7 +15,7 @@ from manage.configuration.resources_needing_corosync import corosync_dependent_s
 def rename_cluster(context: ProcedureContext, name: str) -> None:
     """Set the cluster-name property and, if that is safe, Corosync's cluster name."""
     set_property(context.backend, "cluster-name", name, context.force)
-    context.info(f"the cluster is now named {name}")
+    context.info(f"the cluster {'would be' if context.dry_run else 'is now'} named {name}")
     if name and context.backend.live and local_corosync.is_engine():
         try:
             with exclusive(context, "'crm cluster rename'", idempotent=True):
