@@ -57,6 +57,8 @@ MEDIUM = (
     "unit/test_entry_points.py", "unit/test_manual_advanced_examples.py",
     "unit/host/procedures/test_node_removal.py", "unit/host/procedures/test_rolling_restart.py",
     "unit/host/procedures/test_setup.py", "unit/host/procedures/test_state_owners.py",
+    "unit/host/procedures/test_creation_and_restore.py", "unit/host/procedures/test_locking.py",
+    "unit/host/procedures/test_remote_node_removal.py", "unit/host/procedures/test_stack_settings.py",
 )  # fmt: skip
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
 ALWAYS = ("lab/test_written_inputs.py",)

@@ -33,6 +33,7 @@ from manage.actions.run_on_nodes import NodeResult
 from manage.cib_backend import LiveBackend
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
+from tests.unit.crmsh import shell
 from tests.unit.crmsh.staged import Connection, Result
 
 
@@ -81,7 +82,7 @@ class RecordingContext:
 class FakeNodes:
     """An idle cluster whose configuration is `lines`, in crm syntax."""
 
-    def __init__(self, monkeypatch, root: Path, *lines: str, names=("n1", "n2")):
+    def __init__(self, monkeypatch, root: Path, *lines: str, names=("n1", "n2"), remotes=()):
         self.names, self.local, self.root = list(names), names[0], root
         self.calls: list[Call] = []
         self.unreachable: set[str] = set()
@@ -89,14 +90,15 @@ class FakeNodes:
         self.replies = {AskMessaging: lambda request: Messaging(request.id, self.status())}
         """Functions that answer in place of the controller, by request type."""
         self.is_killed = False
+        self.kill_condition = None
         self.lock = threading.RLock()
         self._handlers = []
         copy = WorkingCopy.from_bytes(cib(nodes=tuple(names)).encode())
         for line in lines:
             copy.enter(line)
-        self.cluster = Stage(*names, cib=copy.text)
+        self.cluster = Stage(*names, cib=copy.text, remotes=remotes)
         self.cluster.take_files = lambda _node, request: ReloadResult(request.number, ok=True)
-        self.start(*names)
+        self.start(*remotes, *names)
         self.directories = NodeDirectories(*(root / name for name in ("config", "state", "run", "log")))
         for variable, directory in self.directories.environment().items():
             Path(directory).mkdir(exist_ok=True)
@@ -128,6 +130,23 @@ class FakeNodes:
         leave_all(session)
         return Result(session.failed, out.getvalue(), err.getvalue(), b"")
 
+    def succeeds(self, *lines, **options):
+        """Run lines of the shell that must succeed."""
+        result = self.crm(*lines, **options)
+        assert not result.failed, result.err
+        return result
+
+    def fails(self, line, **options):
+        """Run a line of the shell that must fail, and return its error output."""
+        result = self.crm(line, **options)
+        assert result.failed, (line, result.err)
+        return result.err
+
+    def on_saved_cib(self, line):
+        """Return the output of a line of the shell for a copy of the CIB, so that no node is queried."""
+        (path := self.root / "cib.xml").write_bytes(self.context().backend.read())
+        return shell.run(path, line).out
+
     def on(self, pattern, reply="", *, node=None, once=False):
         """Answer the commands whose `Call.line` matches a regular expression. Later handlers take precedence.
 
@@ -143,6 +162,10 @@ class FakeNodes:
             raise Killed
 
         self.on(pattern, kill, once=True)
+
+    def kill_when(self, condition):
+        """Kill the procedure at its first request after `condition` holds for the root element of the CIB."""
+        self.kill_condition = condition
 
     def ran(self, pattern):
         """Return the node of each matching command so far."""
@@ -162,7 +185,7 @@ class FakeNodes:
         """Start nodes, and wait until they have joined."""
         self.cluster.boot(*names)
         self.cluster.run(20)
-        self.cluster.install(*(machine.name for machine in self.cluster.live()))
+        self.cluster.install(*(machine.name for machine in self.cluster.live() if machine.name in self.names))
         self.cluster.run(20)
         self.cluster.settle()
 
@@ -239,4 +262,9 @@ class _Connection(Connection):
     def _answer(self, request):
         with self._nodes.lock:
             self._require_open()
+            if (condition := self._nodes.kill_condition) and condition(
+                self._cluster.controller(self._node).document.root
+            ):
+                self._nodes.is_killed, self._nodes.kill_condition = True, None
+                raise Killed
             return self._nodes.replies.get(type(request), super()._answer)(request)

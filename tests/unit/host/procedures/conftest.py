@@ -3,6 +3,7 @@ import pytest
 from host.joining import node_service_control
 from lab.simulator.fence_devices import METADATA
 from tests.unit.fake_nodes import FakeNodes
+from tests.unit.host.procedures.fake_stacks import CorosyncStack, NativeStack
 
 
 @pytest.fixture
@@ -24,3 +25,26 @@ def make_nodes(monkeypatch, tmp_path):
         return nodes
 
     return make
+
+
+@pytest.fixture
+def pair(make_nodes):
+    """Return a function that creates two nodes, each of which has quorum alone."""
+
+    def make(**options):
+        nodes = make_nodes(**options)
+        quorum = nodes.cluster.quorum_of(tuple(nodes.names))
+        nodes.cluster.quorum_of = lambda _: quorum
+        return nodes
+
+    return make
+
+
+@pytest.fixture
+def native(pair):
+    return NativeStack(pair())
+
+
+@pytest.fixture
+def corosync(pair, monkeypatch):
+    return CorosyncStack(pair(engine="corosync"), monkeypatch)

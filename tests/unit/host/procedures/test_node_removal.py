@@ -4,10 +4,12 @@ import pytest
 
 from cib.configuration import voters
 from heartbeat.file_changes import ReloadResult, RemoveNode
+from host.setup.leave import evacuate_node
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import LiveBackend
+from manage.common.tool_error import Failure
 from manage.status.service_status import read_status_with_services
-from tests.unit.fake_nodes import FakeNodes
+from tests.unit.fake_nodes import FakeNodes, Killed
 
 ALL = ("n1", "n2", "n3")
 
@@ -103,3 +105,34 @@ def test_an_unfenced_node_is_removed_only_if_it_is_declared_powered_off(nodes):
     assert in_service() == ALL
     assert not nodes.crm("cluster remove -y --powered-off n2").failed
     assert in_service() == ("n1", "n3")
+
+
+@pytest.mark.parametrize(("line", "left"), [("node online n3", ALL), ("cluster remove -y n3", ALL[:2])])
+def test_a_killed_removal_is_reported_and_can_be_undone_or_finished(nodes, line, left):
+    nodes.kill_when(lambda cib: cib.xpath("//*[@name='standby']"))
+    with pytest.raises(Killed):
+        nodes.crm("cluster remove -y n3")
+    nodes.cluster.run(1000)
+    assert "removal has not finished" in nodes.on_saved_cib("cluster health")
+    nodes.succeeds(line)
+    assert in_service() == left
+    assert b"removal" not in LiveBackend().read()
+
+
+def test_a_failed_removal_keeps_the_standby_of_a_user(nodes):
+    nodes.cluster.results["n3", "on-n3", "stop"] = (1, 10)
+    nodes.crm("node standby n3 reboot")
+    with pytest.raises(Failure, match="cannot move"):
+        evacuate_node(nodes.context(), "n3", force=False)
+    assert in_service() == ALL[:2]
+
+
+@pytest.mark.parametrize("line", ["remove -y n3", "leave -y"])
+def test_a_member_that_cannot_write_its_node_list_is_reported(nodes, line):
+    def take_files(name, request):
+        if name == "n2" and not (request.trial or request.change.ends):
+            return ReloadResult(request.number, ok=False, problems=("No space left on device",))
+        return working(name, request)
+
+    working, nodes.cluster.take_files = nodes.cluster.take_files, take_files
+    assert "n2: No space left" in nodes.crm(f"cluster {line}").err

@@ -5,7 +5,6 @@ import pytest
 from crmd import running_drill_record
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import LiveBackend
-from tests.unit.crmsh.shell import run
 from tests.unit.fake_nodes import FakeNodes
 
 
@@ -18,8 +17,7 @@ def nodes(monkeypatch, tmp_path):
 def advice(nodes):
     """Return the output of health and of explain for the current CIB."""
     nodes.cluster.run(1000)
-    (path := nodes.root / "cib.xml").write_bytes(LiveBackend().read())
-    return [run(path, line).out for line in ("cluster health", "explain web")]
+    return [nodes.on_saved_cib(line) for line in ("cluster health", "explain web")]
 
 
 def begin_update(node, is_stopped=False):
