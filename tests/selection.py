@@ -43,6 +43,7 @@ STANDARD = (
 )  # fmt: skip
 """The slow tests that `./run test` includes so that every layer is represented. `--extended` runs the others."""
 MEDIUM = (
+    "unit/crmsh/configuration/test_commit_dialogues.py",
     "unit/cib/test_posix_pattern.py", "unit/cib/test_upgrade.py", "unit/console/test_acting.py",
     "unit/console/test_draft_api.py", "unit/console/test_emergencies.py", "unit/console/test_live.py",
     "unit/console/test_pages.py", "unit/console/test_simulator.py", "unit/console/test_status_page.py",
