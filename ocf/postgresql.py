@@ -178,6 +178,10 @@ def _validate(call: Call) -> None:
 def _handler(action: Callable[[Instance], Exit]) -> Handler:
     def handle(call: Call) -> Exit:
         instance = Instance(call)
+        if action is _monitor and not call.is_probe and instance.is_steady():
+            return Exit.RUNNING_PROMOTED if instance.memory.is_promoted else Exit.OK
+        if call.meta("notify_type") != "pre" or call.meta("notify_operation") == "stop":
+            instance.memory.steady = None
         try:
             return action(instance)
         finally:

@@ -9,8 +9,8 @@ from zlib import crc32
 
 from ocf.agent import Exit, fail
 from ocf.postgres.installation import Installation
-from ocf.postgres.records import Position
-from ocf.postgres.repair_rules import Wal, parse_history
+from ocf.postgres.records import Position, format_lsn, parse_lsn
+from ocf.postgres.repair_rules import Wal, parse_history, segment_start
 
 _CONTROL_LABELS = {
     "max_connections": "max_connections",
@@ -81,6 +81,30 @@ class DataDirectory:
         """Return the WAL's path through the timelines, up to the given LSN."""
         timeline = self._timeline()
         return Wal(parse_history(self._installation.read(self._history_file(timeline))), Position(timeline, replayed))
+
+    def read_end_of_wal(self, recovering_segment: str) -> int | None:
+        """Find the end of the WAL in its files, given the file that recovery has reached. Return None on failure."""
+        run, directory, wal = self._installation.run, self.path / "pg_wal", self.wal(0)
+        control = dict(re.findall(r"^(.+?): +(\S+)$", run("pg_controldata", str(self.path)).stdout, re.MULTILINE))
+        if not (size := int(control.get("Bytes per WAL segment", 0))):
+            return None
+        checkpoint = parse_lsn(control["Latest checkpoint location"])
+        start = max(checkpoint, segment_start(recovering_segment, size) - 2 * size, *(each.lsn for each in wal.history))
+        files = {segment_start(each.name, size) for each in directory.glob(f"{wal.end.timeline:08X}{'[0-9A-F]' * 16}")}
+        end = start - start % size
+        while end in files:  # pg_waldump prints no result if it reaches a missing file.
+            end += size
+        limits = (f"--timeline={wal.end.timeline}", f"--start={format_lsn(start)}", f"--end={format_lsn(end)}")
+        match = re.search(
+            r"between \S+ and (\S+):", run("pg_waldump", "--stats", f"--path={directory}", *limits).stdout
+        )
+        return parse_lsn(match[1]) if match else None
+
+    def external_directories(self) -> list[str]:
+        """Return the tablespaces and the WAL directory that are stored outside the data directory."""
+        return [
+            os.readlink(each) for each in (self.path / "pg_wal", *self.path.glob("pg_tblspc/*")) if each.is_symlink()
+        ]
 
     def mark_as_standby(self) -> None:
         """Make a stopped server start as a standby that replays its own WAL before it follows a later timeline."""

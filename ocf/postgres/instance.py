@@ -17,6 +17,18 @@ from ocf.postgres.queries import Queries
 from ocf.postgres.records import Report
 from ocf.postgres.repair_jobs import RepairJobs
 from ocf.postgres.server import Server
+from ocf.processes import Process, lives, process
+
+FULL_CHECK_S = 10.0
+"""The longest time between two monitors that query the server and the cluster."""
+
+
+class SteadyState(Struct, frozen=True):
+    """The result of a full check that left nothing to do."""
+
+    until: float
+    processes: list[Process]
+    """The postmaster, and the WAL senders or the receiver. These exit when their connection fails."""
 
 
 class Memory(Struct, omit_defaults=True):
@@ -39,11 +51,12 @@ class Memory(Struct, omit_defaults=True):
     """An LSN that was read after the wait set stopped being empty."""
     leaving: dict[str, float] = {}
     """The time at which the cluster announced the stop of each standby."""
-    waiting_at: tuple[int, float] | None = None
-    """The LSN at which recovery has been waiting, and since when."""
+    waiting_at: dict[str, tuple[str, float]] = {}
+    """The LSN and the WAL file at which recovery was last seen, and since when."""
     rewinds: int = 0
     """The number of rewinds since the standby last streamed."""
     last_job: float | None = None
+    steady: SteadyState | None = None
 
 
 class Instance:
@@ -89,6 +102,19 @@ class Instance:
             with suppress(OSError):
                 self._memory_file.unlink()
 
+    def mark_steady(self, replication_pids: list[int], duration_s: float = FULL_CHECK_S) -> None:
+        """Let the next monitors check only that the processes still exist, which needs no program."""
+        found = [self.server.postmaster(), *map(process, replication_pids)]
+        if all(found):
+            self.memory.steady = SteadyState(time.monotonic() + duration_s, [each for each in found if each])
+
+    def is_steady(self) -> bool:
+        """Return whether the last full check is recent, and the server has kept its role and connections since."""
+        steady = self.memory.steady
+        if steady is None or time.monotonic() >= steady.until:
+            return False
+        return all(map(lives, steady.processes)) and self.data.is_standby() != self.memory.is_promoted
+
     def refresh(self) -> bool:
         """Read the cluster's state, and end a token that the cluster no longer has. Return False without a state."""
         if not self.cluster.refresh():
@@ -132,7 +158,7 @@ class Instance:
         self.memory.own_hba = self.config.find_own_hba()
         if not self.config.hba.exists():  # Only a running server can check the `hba` parameter.
             self.installation.write(self.config.hba, self.config.hba_text(self.memory.own_hba, ""))
-        self.memory.expects_server, self.memory.waiting_at = True, None
+        self.memory.expects_server, self.memory.waiting_at = True, {}
         self.save()
         self.server.launch()
 
@@ -151,15 +177,19 @@ class Instance:
         self.config.raise_limits(primary_limits)
         self.memory.primary_limits = primary_limits
 
-    def apply_parameters(self) -> None:
-        """Bring the running server's configuration up to date. Invalid settings and rules only produce a note."""
+    def apply_parameters(self) -> bool:
+        """Update the running server's configuration, and return whether a setting changed.
+
+        Invalid settings and rules only produce a note.
+        """
         has_new_settings = self._write_settings()
         if has_new_settings and not self.memory.is_promoted:
             self.adjust_limits(self.data.primary_limits())
-        if has_new_settings | self.config.write_main():
+        if has_changed := has_new_settings | self.config.write_main():
             self.server.reload()
         if self._write_hba():
             self.server.reload()
+        return has_changed
 
     def _write_settings(self) -> bool:
         try:

@@ -6,9 +6,9 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from ocf.agent import Exit, fail
+from ocf.agent import AgentError, Exit, fail
 from ocf.postgres import sync_rules
-from ocf.postgres.instance import Instance
+from ocf.postgres.instance import FULL_CHECK_S, Instance
 from ocf.postgres.promotion_rules import HOLDER_SCORE, NEVER, PRIMARY_SCORE, after_promotion
 from ocf.postgres.queries import PrimaryStatus, QueryError
 from ocf.postgres.records import Position, Record, Report, State, slot_name
@@ -21,6 +21,7 @@ _STEPS = 16
 """The most steps in one action. The next monitor continues."""
 _RETRY_S = 0.05
 _CHECKPOINT_S = 1.0
+_LAG_CHECK_S = 2.0
 _LEAVING_S = 10.0
 """How long a standby stays out of the wait set after its stop was announced."""
 
@@ -99,20 +100,24 @@ def maintain(instance: Instance) -> None:
     status = instance.queries.primary_status()
     if not has_state:
         return
-    report = Report(State.PRIMARY, instance.memory.token)
+    is_settled = sync_rules.is_settled(_situation(instance, status))
     _update_wait_set(instance, status)
     _update_scores(instance)
     try:
-        instance.apply_parameters()
+        if instance.apply_parameters():
+            is_settled = False
         _update_role(instance)
         _update_slots(instance, status)
         if status.checkpoint_timeline != status.timeline:  # pg_rewind reads the timeline of the last checkpoint.
             instance.queries.checkpoint(_CHECKPOINT_S)
-    except (QueryError, OSError) as error:
+        elif is_settled:
+            is_async = instance.call.text("mode") == Mode.ASYNC
+            instance.mark_steady(status.sender_pids, _LAG_CHECK_S if is_async else FULL_CHECK_S)
+    except (QueryError, AgentError, OSError) as error:
         instance.notes.append(f"cannot configure the primary: {error}")
     if status.pending_restart:
         instance.notes.append(f"restart pending for {', '.join(status.pending_restart)}")
-    instance.publish(report, PRIMARY_SCORE)
+    instance.publish(Report(State.PRIMARY, instance.memory.token), PRIMARY_SCORE)
 
 
 def _update_wait_set(instance: Instance, status: PrimaryStatus) -> None:
@@ -143,6 +148,7 @@ def _update_wait_set(instance: Instance, status: PrimaryStatus) -> None:
         status = instance.queries.primary_status()
     if status.standby_names == sync_rules.BLOCK_COMMITS:
         instance.notes.append("commits are blocked until a standby is in sync")
+        instance.queries.free_connections()  # That standby may first need an ordinary connection for pg_rewind.
 
 
 def _situation(instance: Instance, status: PrimaryStatus) -> Situation:

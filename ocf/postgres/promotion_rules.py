@@ -35,7 +35,7 @@ def judge(
         reason = _first_promotion_obstacle(node, reports, initial_primary)
     else:
         reason = _comparison_obstacle(node, record, reports)
-    if reason := reason or _newer_instances(node, reports):
+    if reason := reason or _recovering_instances(reports) or _newer_instances(node, reports):
         return Verdict(NEVER, reason)
     return Verdict(_FORMER_PRIMARY_SCORE if record is None or record.primary == node else _COMPARED_SCORE)
 
@@ -45,6 +45,11 @@ def _first_promotion_obstacle(node: str, reports: Mapping[str, Report], initial_
         return "the database was replicated before, but the cluster has no record of its last primary"
     if node != initial_primary:
         return f"the initial primary is {initial_primary}" if initial_primary else "initial_primary is not set"
+    return ""
+
+
+def _recovering_instances(reports: Mapping[str, Report]) -> str:
+    """Wait even for unlisted instances, because an outdated record may have been restored from a backup."""
     running = (name for name, each in reports.items() if each.state in (State.STARTING, State.STANDBY))
     return _waiting_for([name for name in running if reports[name].position is None])
 

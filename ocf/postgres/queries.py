@@ -51,6 +51,7 @@ class PrimaryStatus(Struct, frozen=True):
     checkpoint_timeline: int
     standby_names: str
     slots: dict[str, Slot]
+    sender_pids: list[int]
     pending_restart: list[str]
 
 
@@ -63,7 +64,8 @@ _PRIMARY_STATUS = f"""
                 'priority', coalesce(sync_priority, 0), 'is_lost', restart_lsn is null or wal_status = 'lost')), '{{}}')
             from pg_replication_slots left join pg_stat_replication
                 on pid = active_pid and application_name = slot_name and flush_lsn is not null
-            where {_OWN_SLOTS}) as slots
+            where {_OWN_SLOTS}) as slots,
+        array(select pid from pg_stat_replication where starts_with(application_name, '{SLOT_PREFIX}')) as sender_pids
     from pg_control_checkpoint()"""
 
 
@@ -73,19 +75,20 @@ class StandbyStatus(Struct, frozen=True):
     is_drained: bool
     """Whether recovery has replayed all local WAL."""
     replayed: int
-    is_paused: bool
-    sender: str | None
-    timeline: int | None
+    is_paused: bool = False
+    receiver_pid: int | None = None
+    sender: str | None = None
+    timeline: int | None = None
     """The timeline that is being received."""
-    slots: list[str]
-    pending_restart: list[str]
+    slots: list[str] = []
+    pending_restart: list[str] = []
 
 
 _STANDBY_STATUS = f"""
     select exists(select from pg_stat_activity where backend_type = 'startup'
             and wait_event in ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')) as is_drained,
         pg_last_wal_replay_lsn() - '0/0' as replayed, pg_is_wal_replay_paused() as is_paused,
-        sender_host as sender, received_tli as timeline, {_PENDING},
+        pid as receiver_pid, sender_host as sender, received_tli as timeline, {_PENDING},
         array(select slot_name from pg_replication_slots where {_OWN_SLOTS}) as slots
     from (select) as one_row left join pg_stat_wal_receiver on status = 'streaming'"""
 
@@ -103,10 +106,6 @@ class SourceStatus(Struct, frozen=True):
     segment_bytes: int
     segments: int
     slots: list[str]
-
-    def segment_start(self, name: str) -> int:
-        """Return the first LSN of a WAL file."""
-        return (int(name[-16:-8], 16) << 32) + int(name[-8:], 16) * self.segment_bytes
 
 
 _SOURCE_STATUS = f"""
@@ -161,6 +160,13 @@ class Queries:
         """Request an immediate checkpoint. It continues in the background after `limit_s`."""
         self._run(f"set statement_timeout = {int(limit_s * 1000)};\n\\set ON_ERROR_STOP off\ncheckpoint")
 
+    def free_connections(self) -> None:
+        """End the sessions with blocked commits if few connections are left. This acknowledges none of the commits."""
+        self._run("""
+            select pg_terminate_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'
+                and (select count(*) from pg_stat_activity where backend_type = 'client backend')
+                    > 0.8 * current_setting('max_connections')::int""")
+
     def change_slots(self, dropped: Iterable[str], created: Iterable[str] = ()) -> None:
         """Drop replication slots unless they are in use, and then create the missing ones."""
         self._run(f"""
@@ -194,8 +200,12 @@ class Queries:
         variables = {"PGOPTIONS": _SESSION, "PGAPPNAME": "pacekeeper agent"}
         if host:
             variables["PGPASSWORD"] = self._call.text("replication_password")
-        arguments = ("-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", self.conninfo(host))
-        done = self._installation.run("psql", *arguments, stdin=sql, variables=variables)
+        # Blocked commits can occupy all ordinary connections. Replication connections have their own limit.
+        for kind in ("off", "database"):
+            arguments = ("-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", f"{self.conninfo(host)} replication={kind}")
+            done = self._installation.run("psql", *arguments, stdin=sql, variables=variables)
+            if done.returncode != _BAD_CONNECTION or "timeout expired" in done.stderr:
+                break
         if done.returncode:
             text = done.stderr.partition("\n")[0].removeprefix("psql: error: ")
             raise QueryError(text, is_connection_error=done.returncode == _BAD_CONNECTION)

@@ -22,7 +22,7 @@ class Position(NamedTuple):
     lsn: int
 
     def __str__(self) -> str:
-        return f"{self.timeline}:{self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X}"
+        return f"{self.timeline}:{format_lsn(self.lsn)}"
 
 
 class State(StrEnum):
@@ -134,6 +134,11 @@ def slot_name(node: str) -> str:
     """Return a node's replication slot, which is also its application name. A checksum keeps altered names distinct."""
     plain = re.sub(r"[^a-z0-9]", "_", node.lower())[:40]
     return SLOT_PREFIX + (plain if plain == node else f"{plain}_{crc32(node.encode()):08x}")
+
+
+def format_lsn(lsn: int) -> str:
+    """Format an LSN as PostgreSQL does."""
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
 def parse_lsn(text: str) -> int:

@@ -33,6 +33,11 @@ def parse_history(text: str) -> tuple[Position, ...]:
     return tuple(Position(int(row[0]), parse_lsn(row[1])) for row in rows if len(row) > 1 and row[0].isdecimal())
 
 
+def segment_start(name: str, segment_bytes: int) -> int:
+    """Return the first LSN of a WAL file. The name may omit the timeline."""
+    return (int(name[-16:-8], 16) << 32) + int(name[-8:], 16) * segment_bytes
+
+
 def choose_repair(
     own: Wal, primary: Wal, record: Record, *, lineage: int, lacks_wal: bool = False, failed_rewinds: int = 0
 ) -> Repair:

@@ -9,13 +9,15 @@ from ocf.postgres.instance import Instance
 from ocf.postgres.promotion_rules import NEVER
 from ocf.postgres.queries import QueryError, SourceStatus, StandbyStatus
 from ocf.postgres.records import Position, Record, Report, State, slot_name
-from ocf.postgres.repair_rules import Repair, Wal, choose_repair, parse_history
+from ocf.postgres.repair_rules import Repair, Wal, choose_repair, parse_history, segment_start
 
 _READY_S = 1.0
 _CONNECT_S = 0.15
 """The time that a standby normally needs to connect. Waiting for it saves a monitor interval."""
 _JOB_PAUSE_S = 5.0
 """The pause before a failed job is repeated."""
+_READ_FILES_S = 5.0
+"""How long a server that accepts no queries must stay at one WAL file before the agent reads the files itself."""
 _STALLED_S = 10.0
 """How long recovery must wait for WAL that the primary has removed before the standby is cloned."""
 _STALLED_SEGMENT_S = 30.0
@@ -139,9 +141,11 @@ def _follow(instance: Instance, record: Record, status: StandbyStatus) -> Report
     if status.slots:  # The slots of a former primary would retain WAL.
         instance.queries.change_slots(status.slots)
     if status.sender == instance.cluster.host_of(record.primary) and status.timeline:
-        memory.waiting_at = None
+        memory.waiting_at = {}
         if status.timeline == record.floor.timeline:
             memory.rewinds, memory.last_job = 0, None
+            if record.vouches_for(instance.node, memory.token):
+                instance.mark_steady([status.receiver_pid or 0])
         return Report(State.STREAMING, timeline=status.timeline)
     own = instance.data.wal(status.replayed)
     if not status.is_drained or (source := _query_source(instance, record)) is None:
@@ -151,7 +155,7 @@ def _follow(instance: Instance, record: Record, status: StandbyStatus) -> Report
         Wal(parse_history(source.history), Position(source.timeline, source.flushed)),
         record,
         lineage=instance.data.lineage() or 0,
-        lacks_wal=_lacks_wal(instance, source, status.replayed, _STALLED_S),
+        lacks_wal=_lacks_wal(instance, source, status.replayed),
         failed_rewinds=memory.rewinds,
     )
     if repair is Repair.NONE:
@@ -163,26 +167,39 @@ def _follow(instance: Instance, record: Record, status: StandbyStatus) -> Report
 
 
 def _check_startup(instance: Instance, record: Record | None) -> Report:
-    """Report a server that accepts no queries yet. After a rewind, it needs WAL that the primary may have removed."""
+    """Handle a server that accepts no queries.
+
+    This can last until it receives more WAL: after a rewind, or if a transaction with many subtransactions was open.
+    """
+    segment = instance.server.recovering_segment()
+    waited_s = _unchanged_s(instance, "segment", segment) if segment else 0
     if not instance.jobs.is_rewind_unconfirmed():
-        return Report(State.STARTING)
+        if waited_s < _READ_FILES_S or (end := instance.data.read_end_of_wal(segment)) is None:
+            return Report(State.STARTING)
+        status = StandbyStatus(is_drained=True, replayed=end)
+        return _position_report(instance, status) if record is None else _follow(instance, record, status)
     if record is None:
         return Report(State.EMPTY)
-    segment, source = instance.server.recovering_segment(), _query_source(instance, record)
-    if segment and source and _lacks_wal(instance, source, source.segment_start(segment), _STALLED_SEGMENT_S):
+    source = _query_source(instance, record)
+    if source and waited_s >= _STALLED_SEGMENT_S and segment[8:] < source.oldest_segment:
         instance.stop_server()
         instance.jobs.conclude_rewind(succeeded=False)
     return Report(State.STARTING)
 
 
-def _lacks_wal(instance: Instance, source: SourceStatus, lsn: int, patience_s: float) -> bool:
-    memory = instance.memory
-    if lsn >= source.segment_start(source.oldest_segment):
+def _lacks_wal(instance: Instance, source: SourceStatus, lsn: int) -> bool:
+    if lsn >= segment_start(source.oldest_segment, source.segment_bytes):
         return False
-    if memory.waiting_at is None or memory.waiting_at[0] != lsn:
-        memory.waiting_at = lsn, time.monotonic()
     instance.notes.append("the primary has removed WAL that this standby needs")
-    return time.monotonic() >= memory.waiting_at[1] + patience_s
+    return _unchanged_s(instance, "lsn", str(lsn)) >= _STALLED_S
+
+
+def _unchanged_s(instance: Instance, measure: str, value: str) -> float:
+    """Return for how long a measure of the recovery's progress has had this value."""
+    seen = instance.memory.waiting_at
+    if measure not in seen or seen[measure][0] != value:
+        seen[measure] = value, time.monotonic()
+    return time.monotonic() - seen[measure][1]
 
 
 def _query_source(instance: Instance, record: Record) -> SourceStatus | None:

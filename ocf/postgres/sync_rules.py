@@ -110,6 +110,16 @@ def next_step(now: Situation) -> Step | None:
     return _removal_step(now, kept) or _admission_step(now, kept)
 
 
+def is_settled(now: Situation) -> bool:
+    """Return whether there is no step, and none is expected before a standby starts or loses its connection."""
+    active = {node: each for node, each in now.reports.items() if each.state not in (State.STOPPED, State.REFUSED)}
+    return (
+        next_step(now) is None
+        and all(now.record.vouches_for(node, each.token) for node, each in active.items())
+        and all(_is_connected(now, node) for node in now.record.holders if node != now.node)
+    )
+
+
 def _removal_step(now: Situation, kept: list[str]) -> Step | None:
     record = now.record
     current = [node for node in now.available if _lag(now, node) <= now.max_lag] if now.mode is Mode.ASYNC else kept
