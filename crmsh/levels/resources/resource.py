@@ -11,6 +11,7 @@ from ipc.lazy_import import on_demand
 if TYPE_CHECKING:
     from crmsh.levels.resources import (
         resource_failures,
+        resource_forced_promotion,
         resource_moves,
         resource_parameters,
         resource_reload,
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     )
     from crmsh.shell import value_completion
 else:
+    resource_forced_promotion = on_demand("crmsh.levels.resources.resource_forced_promotion")
     resource_moves = on_demand("crmsh.levels.resources.resource_moves")
     resource_parameters = on_demand("crmsh.levels.resources.resource_parameters")
     resource_reload = on_demand("crmsh.levels.resources.resource_reload")
@@ -48,6 +50,9 @@ LEVEL = Level(
                 minimum=1, maximum=2, arguments=("resource", "node"), example="reload web"),
         Command("promote", resource_roles.promote, "promote CLONE", "allow a promotable clone to be promoted",
                 minimum=1, maximum=1, arguments=("clone",), changes=True, example="promote db-clone"),
+        Command("force-promote", resource_forced_promotion.force_promote, "force-promote CLONE NODE",
+                "promote an outdated PostgreSQL standby, losing commits", minimum=2, maximum=2,
+                arguments=("clone", "node"), changes=True, example="force-promote db-clone node2"),
         Command("demote", resource_roles.demote, "demote CLONE", "demote all instances of a promotable clone",
                 minimum=1, maximum=1, arguments=("clone",), changes=True, example="demote db-clone"),
         Command("manage", resource_roles.manage, "manage RSC…", "resume managing resources", minimum=1,

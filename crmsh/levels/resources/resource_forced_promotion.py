@@ -1,0 +1,34 @@
+"""`crm resource force-promote`."""
+
+from __future__ import annotations
+
+from crmsh.levels.framework.autocommit import edit_and_report
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from ipc import exit_codes
+from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.forced_promotion import force_promotion, plan_forced_promotion, set_promotion_score
+from manage.configuration.working_copy import WorkingCopy
+from manage.effects.goals import Goal, Wanted
+
+
+def force_promote(session: ShellSession, arguments: list[str]) -> None:
+    """State the risks of promoting an outdated PostgreSQL instance, and allow its promotion if the user agrees."""
+    resource, node = arguments
+    try:
+        plan = plan_forced_promotion(read_copy(session.backend), resource, node)
+    except ActionError as error:
+        raise CommandError(error.text, error.details, error.rc) from None
+    for risk in plan.risks:
+        session.warning(risk)
+    if not session.dry_run and not session.confirm(f"Promote '{resource}' on {node} and accept the loss?"):
+        text = f"nothing was changed. To accept the loss, run 'crm -F resource force-promote {resource} {node}'"
+        raise CommandError(text, rc=exit_codes.UNSAFE)
+
+    def change(copy: WorkingCopy) -> list[str]:
+        force_promotion(copy, plan)
+        return [f"the data on {node} now counts as current, so '{resource}' can be promoted there"]
+
+    edit_and_report(session, change)
+    if session.backend.live and not session.dry_run:
+        set_promotion_score(session.backend, plan)
+        session.goals = [Goal(Wanted.PROMOTED, resource)]
