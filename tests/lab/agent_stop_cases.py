@@ -17,6 +17,8 @@ class Case(NamedTuple):
     """A program that must be installed."""
 
 
+MOCK_CRM_NODE = """echo '{"view": 1, "is_quorate": true, "accepts_changes": true, "has_fencing": true,
+    "nodes": {"here": {"is_present": true, "has_joined": true, "is_down": false}}}'"""
 MACHINE = """
 mount -t tmpfs run /run; mount -t tmpfs bin /usr/local/sbin; mount -t sysfs sysfs /sys; mount -t tmpfs fs /proc/fs
 for place in /var/log/nginx /var/lib/nginx /var/lib/nfs; do [ ! -d $place ] || mount -t tmpfs private $place; done
@@ -92,6 +94,10 @@ mkdir -p /sys/kernel/config/dlm/cluster/comms/1; script dlm_tool true; cp /bin/s
 script dlm_controld '/run/dlm_controld 1000 >/dev/null 2>&1 &
     until [ /proc/$!/exe -ef /run/dlm_controld ]; do sleep 0.01; done'
 """
+_POSTGRESQL = """
+mount -t tmpfs databases /var/lib/postgresql; mount -t tmpfs shared /dev/shm
+mount -t tmpfs logs /var/log/postgresql
+"""
 
 
 def _state_files(parameter: str) -> tuple[str, ...]:
@@ -107,6 +113,12 @@ CASES = {
     "ifspeed": Case("state=/run/own/new iface=eth0", _state_files("state")),
     "ClusterMon": Case("htmlfile=/run/page.html", _state_files("pidfile"), "daemon crm_mon"),
     "ping": Case("pidfile=/run/own/new host_list=127.0.0.1", _state_files("pidfile")),
+    "postgresql": Case(
+        "pgdata=/var/lib/postgresql/db replication_password=secret initial_primary=here CRM_meta_on_node=here",
+        ("pgdata=/run/own", "pgdata=/run/own/file", "pgdata=/run/stale"),
+        _POSTGRESQL + "mkdir /run/stale; cp /run/own/sshd.pid /run/stale/postmaster.pid",
+        "pg_ctlcluster",
+    ),
     "IPaddr2": Case(
         "ip=192.0.2.9 nic=eth0 cidr_netmask=24 arp_count=1",
         (
@@ -237,6 +249,7 @@ _VARIOUS_RULES = (
     "routes= rules='inet6 fwmark 1 table 8 priority 9; not to 10.0.0.0/8 ipproto tcp dport 80 table 8 pref 10'"
 )
 _HAS_ROUTES = "for f in -4 -6; do ip $f route show table all; ip $f rule; done | grep -E 'proto (18|keepalived)'"
+_DATABASE = "cd /; runuser -u postgres -- $(ls /usr/lib/postgresql/*/bin/initdb | tail -1) -N /var/lib/postgresql/db"
 _STATE_ONLY = ("Dummy", "Stateful", "HealthCPU", "HealthIOWait", "SysInfo")
 _WEB_SERVER = Service(
     "ss -ltn | grep :8081",
@@ -280,6 +293,7 @@ SERVICES: dict[str, tuple[Service, ...]] = {
         Service(_runs("titled"), "binfile=/usr/local/sbin/titled", _PROGRAMS),
         Service(_runs("sleep 700"), "binfile=/usr/local/sbin/switching", _PROGRAMS),
     ),
+    "postgresql": (Service(_runs("[^ ]*/postgres -D /var/lib/postgresql/db"), setup=_DATABASE),),
     "apache": (_WEB_SERVER,),
     "nginx": (_WEB_SERVER,),
     "controld": (Service(_runs("/run/dlm_controld")),),

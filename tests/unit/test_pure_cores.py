@@ -54,11 +54,12 @@ SHELLS = {
     },
     "stonith": set[str](),
 }  # fmt: skip
+POSTGRESQL_CORE = ("config_text", "promotion_rules", "records", "repair_rules", "sync_rules")
 
 
 def cores() -> list[Path]:
     """Every module of the packages above that is neither one of their shells nor in a room of shells."""
-    return sorted(
+    return [ROOT / f"ocf/postgres/{each}.py" for each in POSTGRESQL_CORE] + sorted(
         path
         for package, shells in SHELLS.items()
         for path in (ROOT / package).rglob("*.py")

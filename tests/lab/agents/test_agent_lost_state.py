@@ -16,7 +16,7 @@ from ocf import AGENTS
 from ocf.agent import Exit
 from tests.lab import released
 from tests.lab.agent_room import room
-from tests.lab.agent_stop_cases import CASES, MACHINE, SERVICES, Service
+from tests.lab.agent_stop_cases import CASES, MACHINE, MOCK_CRM_NODE, SERVICES, Service
 from tests.lab.agents.test_agent_stops import parameters
 from tests.lab.warm_agents import WarmAgents, warm_agents
 from tests.unit.lrmd.process import script
@@ -31,6 +31,7 @@ TOOLS = {
     "attrd_updater": """file=/mnt/attribute-$2
         case $3 in --delete) rm -f $file;; --query) echo "x value=\\"$(cat $file)\\"";; *) echo $4 >$file;; esac""",
     "crm_attribute": "true",
+    "crm_node": MOCK_CRM_NODE,
     "crm_master": "true",
     "crm_mon": f'export CIB_file=/mnt/cib; {COMMANDS}/cibadmin --empty >$CIB_file; exec {COMMANDS}/crm_mon "$@"',
 }

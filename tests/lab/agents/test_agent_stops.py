@@ -15,14 +15,24 @@ from ocf import AGENTS
 from ocf.agent import Exit
 from tests.lab import released
 from tests.lab.agent_room import DEBIANS, room
-from tests.lab.agent_stop_cases import CASES, MACHINE
+from tests.lab.agent_stop_cases import CASES, MACHINE, MOCK_CRM_NODE
 from tests.lab.warm_agents import WarmAgents, warm_agents
+from tests.unit.lrmd.process import script
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root to create namespaces")]
 
 WITHOUT_OWNERSHIP_CHECKS = "aa54cb90"
 """The last release whose agents did not distinguish their own objects from the machine's."""
-ADDED_SINCE = ("ClusterMon", "HealthCPU", "HealthIOWait", "HealthSMART", "SysInfo", "attribute", "ifspeed")
+ADDED_SINCE = (
+    "ClusterMon",
+    "HealthCPU",
+    "HealthIOWait",
+    "HealthSMART",
+    "SysInfo",
+    "attribute",
+    "ifspeed",
+    "postgresql",
+)
 BAD_VALUES = (
     "",
     "-1",
@@ -52,6 +62,7 @@ def machine(name, tmp_path) -> Iterator[WarmAgents]:
         (tmp_path / directory).mkdir()
     for tool in ("attrd_updater", "crm_attribute", "crm_master"):
         (tmp_path / "tools" / tool).symlink_to("/bin/true")
+    script(tmp_path / "tools/crm_node", MOCK_CRM_NODE)
     with room(tmp_path) as place:
         place.run(MACHINE + case.setup)
         with warm_agents(place) as agents:

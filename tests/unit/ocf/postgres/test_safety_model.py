@@ -1,0 +1,63 @@
+"""No history of faults makes the core promote an instance that lacks an acknowledged commit."""
+
+from collections import Counter
+
+import pytest
+from msgspec.structs import replace
+
+from ocf.postgres import promotion_rules, repair_rules, sync_rules
+from ocf.postgres.sync_rules import Mode
+from tests.unit.ocf.postgres.model import LostCommit, Model
+
+STEPS = 1000
+long = pytest.mark.long(seconds=20, watches=("ocf/postgres/",))
+
+
+@pytest.mark.parametrize("seeds", [20, pytest.param(1500, marks=long)])
+@pytest.mark.parametrize("mode", [Mode.SYNC, Mode.STRICT])
+def test_no_commit_is_lost_and_redundancy_returns(mode, seeds):
+    seen = Counter()
+    for seed in range(seeds):
+        model = Model(seed, mode)
+        model.run(STEPS)
+        assert model.recover(), f"seed {seed}"
+        assert all(map(model.is_intact, model.nodes)), f"seed {seed}"
+        seen += model.seen + Counter(commits=len(model.acknowledged))
+    promotions = {f"promotion with score {score}" for score in (1000, 100, 50, 10)}
+    assert seen.keys() == {"commits", "restore", "interrupted repair", "the fenced half's CIB won", *promotions}
+
+
+def run_until_loss(mode, first_seed=0):
+    for seed in range(first_seed, 3000):
+        Model(seed, mode).run(STEPS)
+
+
+def test_asynchronous_mode_loses_commits():
+    with pytest.raises(LostCommit):
+        run_until_loss(Mode.ASYNC)
+
+
+def without_revoked(record, holders):
+    return replace(record, generation=record.generation + 1, holders=holders)
+
+
+CONTROLS = {
+    "any acknowledged write is final": (166, promotion_rules, "is_final", lambda *_: True),
+    "a holder is removed in one write": (524, sync_rules, "with_holders", without_revoked),
+    "positions are not compared": (157, promotion_rules, "_newer_instances", lambda *_: ""),
+    "absent nodes are not awaited": (4, promotion_rules, "_waiting_for", lambda *_: ""),
+    "a reload is assumed to be immediate": (14, sync_rules, "_senders_have_reloaded", lambda *_: True),
+    "timelines are not compared": (83, repair_rules, "choose_repair", lambda *_, **__: repair_rules.Repair.NONE),
+    "a standby need not catch up": (9, Model, "take_barrier", lambda _: 0),
+    "a token survives a reboot": (16, Model, "new_token", lambda _, node: node.token),
+}
+"""The seed at which the search for a loss begins, which only saves time, and the mutation."""
+
+
+@pytest.mark.parametrize("control", CONTROLS)
+def test_each_rule_is_needed(control, monkeypatch):
+    first_seed, *mutation = CONTROLS[control]
+    Model(first_seed, Mode.SYNC).run(STEPS)
+    monkeypatch.setattr(*mutation)
+    with pytest.raises(LostCommit):
+        run_until_loss(Mode.SYNC, first_seed)
