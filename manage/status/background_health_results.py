@@ -47,9 +47,11 @@ def decode_failover(data: bytes) -> tuple[ServiceFailover, ...]:
 
 
 def still_current(results: Sequence[ServiceFailover], status: ClusterStatus) -> list[ServiceFailover]:
-    """Drop the results for services that have stopped or left their nodes since the background check."""
+    """Drop the results for services that have stopped, moved or lost a ready node since the background check."""
     members = {each.name for each in status.nodes if each.kind == "cluster"}
     running = {each.name: members.intersection(each.nodes) for each in status.services if each.is_served}
+    unusable = {each.name for each in status.nodes if each.unclean or each.standby or not each.online}
+    results = [each for each in results if unusable.isdisjoint(each.ready)]
     return [each for each in results if each.service in running and running[each.service].issubset(each.active)]
 
 
