@@ -172,7 +172,7 @@ _WITHOUT_DOCUMENT = {
     "node": "add clearstate delete fence maintenance online ready standby",
     "options": " ".join(("reset", "save", "set", *PREFERENCES)),
     "resource": "ban cleanup clear demote maintenance manage move promote refresh restart start stop trace "
-    "unmanage untrace",
+    "force-promote unmanage untrace",
     "sbd": "device purge",
     "script": "run",
     "template": "apply delete edit load new",
