@@ -30,6 +30,7 @@ from manage.status.cib_patch_events import News
 from manage.status.controller_status import ControllerStatus
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import Finding
+from manage.status.replication_status import ReplicaStatus
 from pengine.document.cluster_state import ClusterState as EngineState
 from pengine.explain.availability_types import Service
 from pengine.local_timezone import process_zone
@@ -79,6 +80,7 @@ class LoadedCib(Struct, frozen=True):
     """The results of the health checks that query the nodes."""
     failover: tuple[ServiceFailover, ...] = ()
     """The failover readiness that those checks found."""
+    replication: tuple[ReplicaStatus, ...] = ()
 
 
 class ConnectionStatus(Struct, frozen=True):

@@ -30,12 +30,13 @@ from manage.simulation.placement_explanation import remedies_for
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import TransitionSummary, summarize
 from manage.status.acl_filtered import mark_hidden
-from manage.status.background_health_results import LiveResults, still_current
+from manage.status.background_health_results import LiveResults, current_replicas, still_current
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health import findings_from_status
 from manage.status.health_finding import Finding
 from manage.status.model import ClusterStatus
 from manage.status.reader import quick_status, status_in, status_with_history
+from manage.status.replication_status import ReplicaStatus
 from manage.status.service_status import run_scheduler
 from manage.status.stopped_resources import names_to_explain
 from pengine.document.cluster_state import ClusterState
@@ -218,6 +219,13 @@ class Snapshot:
         if self.reading.part is not None or (self.contact is not None and self.contact.is_lost):
             return {}
         return {each.service: each for each in still_current(self._checked.failover, self.brief_status)}
+
+    @cached_property
+    def replication(self) -> list[ReplicaStatus]:
+        """Return the replication state of the running database instances. Raises Failure."""
+        if self.reading.part is not None or (self.contact is not None and self.contact.is_lost):
+            return []
+        return current_replicas(self.reading.replication, self.brief_status)
 
     @cached_property
     def evidence(self) -> Evidence:

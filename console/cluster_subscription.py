@@ -54,7 +54,14 @@ from ipc import exit_codes
 from ipc.transport import unix_sockets
 from manage.common.tool_error import Failure
 from manage.history.incidents import decode_incidents
-from manage.status.background_health_results import NO_DC, decode_failover, decode_report, findings_in, not_run
+from manage.status.background_health_results import (
+    NO_DC,
+    decode_failover,
+    decode_replication,
+    decode_report,
+    findings_in,
+    not_run,
+)
 from manage.status.cib_subscription import CibSubscription
 from manage.status.controller_status import ControllerStatus, fencing_views
 from manage.status.health_finding import Finding
@@ -148,7 +155,7 @@ class ClusterFeed:
         self._has_changed = asyncio.Event()
         """Set if the cluster has changed since incidents were last fetched."""
         self._checked: tuple[Finding, ...] = (not_run("the DC has not answered yet"),)
-        self._failover = b""
+        self._failover = self._replication = b""
         self._diverged: tuple[Divergence, ...] = ()
         self._has_health = asyncio.Event()
         self._numbers = itertools.count(_OTHERS)
@@ -400,9 +407,10 @@ class ClusterFeed:
             assert isinstance(answer, Output | Failed)
             report = decode_report(answer.out) if isinstance(answer, Output) else HealthReport(b"", answer.text)
         diverged = about_divergences(self._diverged, int(time.time()))
-        before = self._checked, self._failover
+        before = self._checked, self._failover, self._replication
         self._checked, self._failover = (*findings_in(report), *diverged), report.failover
-        if before != (self._checked, self._failover):
+        self._replication = report.replication
+        if before != (self._checked, self._failover, self._replication):
             await self._notify()
         return report.is_pending
 
@@ -499,6 +507,7 @@ class ClusterFeed:
             cluster=state,
             checked=self._checked,
             failover=decode_failover(self._failover),
+            replication=decode_replication(self._replication),
         )
 
     def _read_soon(self) -> None:

@@ -25,6 +25,8 @@ class HealthReport(msgspec.Struct, frozen=True):
     """Whether a result is expected soon."""
     failover: bytes = b""
     """The failover readiness of the services, as compressed JSON. A released DC sends none."""
+    replication: bytes = b""
+    """The replication state of the database instances, as JSON. A released DC sends none."""
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -46,3 +48,4 @@ class HealthRun(msgspec.Struct, frozen=True):
     problems: tuple[Problem, ...] = ()
     """The most severe first. Empty unless an alert needs them."""
     failover: bytes = b""
+    replication: bytes = b""

@@ -28,6 +28,7 @@ HEALTH_CHECK = "crmsh.tools.health_check"
 NIGHTLY_DRILL = "crmsh.tools.nightly_drill"
 NODE_INSPECTION = "crmsh.tools.surroundings"
 REPLICATION_INSPECTION = "crmsh.tools.replication"
+POSTGRESQL_INSPECTION = "crmsh.tools.postgresql_inspection"
 SBD_INSPECTION = "crmsh.tools.sbd_inspection"
 REMOTE_INSPECTION = "crmsh.tools.remote_inspection"
 

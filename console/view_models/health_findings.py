@@ -13,6 +13,7 @@ from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_check_results import CheckResult, check_results
 from manage.status.health_finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
 from manage.status.model import ClusterStatus
+from manage.status.replication_status import ReplicaStatus
 from manage.status.service_health_checks import names_of
 from manage.status.stopped_resources import listed
 
@@ -65,6 +66,8 @@ class Health(Struct, frozen=True):
     checks: list[CheckResult] = []
     failover: list[ServiceFailover] = []
     """The failover readiness of each running service."""
+    replication: list[ReplicaStatus] = []
+    """The replication state of each running Redis, PostgreSQL and DRBD instance."""
 
 
 @lru_cache(maxsize=1)  # Every page header needs the result.
@@ -83,7 +86,9 @@ def health(snapshot: Snapshot) -> Health:
     sentence = _sentence(notable, status) or _without_problems(notable, snapshot)
     level = notable[0].level if notable else WELL
     checks, failover = check_results(snapshot.findings), list(snapshot.failover.values())
-    return Health(sentence, level, troubles, status.summary.state, _tone(notable, status), checks, failover)
+    return Health(
+        sentence, level, troubles, status.summary.state, _tone(notable, status), checks, failover, snapshot.replication
+    )
 
 
 def _without_problems(troubles: list[Trouble], snapshot: Snapshot) -> str:

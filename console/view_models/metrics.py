@@ -7,7 +7,7 @@ additions.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from email.utils import parsedate
 
@@ -22,16 +22,27 @@ from crmd.messages import Disks
 from heartbeat.messages import Status
 from host.health.link_status import rings, votes_needed
 from ipc.transport.safe_decoding import from_json
+from manage.replication.sync_states import Sync
 from manage.status.failover_readiness import FAILOVER_STATES
 from manage.status.fencing_attempts import failed_attempts
 from manage.status.health_check_results import RESULTS, check_results
 from manage.status.health_finding import WELL
 from manage.status.model import ClusterStatus, ResourceView
+from manage.status.replication_status import WalStatus
 from pengine.explain.availability_types import STATES
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _KINDS = {"cluster": "member"}
 """The node types that have a different name in Pacemaker."""
+_POSTGRESQL: tuple[tuple[str, str, Callable[[WalStatus], int | None]], ...] = (
+    ("primary", "Whether the server runs as a primary", lambda wal: wal.role == "primary"),
+    ("timeline", "The server's timeline", lambda wal: wal.timeline),
+    ("receive_lag_bytes", "WAL that a standby has not received", lambda wal: wal.receive_lag_bytes),
+    ("replay_lag_bytes", "WAL that a standby has not replayed", lambda wal: wal.replay_lag_bytes),
+    ("replay_paused", "Whether WAL replay is paused", lambda wal: wal.is_replay_paused),
+    ("blocked_commits", "Commits that are blocked by a synchronous standby", lambda wal: wal.blocked_commits),
+    ("receiver_failed", "Whether an error keeps a standby from receiving WAL", lambda wal: bool(wal.receiver_error)),
+)
 
 
 def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
@@ -51,6 +62,7 @@ def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
         *_services(snapshot.brief_status),
         *_health(snapshot),
         *_failover(snapshot),
+        *_replication(snapshot),
         *_fencing(status),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
@@ -253,6 +265,17 @@ def _failover(snapshot: Snapshot) -> Iterator[str]:
     )
     text = "The number of a service's failover nodes in each state"
     yield from _family("service_failover_nodes", text, counts, prefix="pacekeeper_")
+
+
+def _replication(snapshot: Snapshot) -> Iterator[str]:
+    replicas = [({"resource": each.resource, "node": each.node}, each) for each in snapshot.replication]
+    states = (({**labels, "state": state}, str(int(state == each.sync))) for labels, each in replicas for state in Sync)
+    text = "Replication state of a database instance; one sample for each state"
+    yield from _family("replication_state", text, states, prefix="pacekeeper_")
+    for name, text, value_of in _POSTGRESQL:
+        values = ((labels, value_of(each.wal)) for labels, each in replicas if each.wal is not None)
+        samples = ((labels, str(int(value))) for labels, value in values if value is not None)
+        yield from _family(name, text, samples, prefix="pacekeeper_postgresql_")
 
 
 def _fencing(status: ClusterStatus) -> Iterator[str]:

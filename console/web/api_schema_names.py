@@ -52,7 +52,7 @@ from manage.history.incidents import Availability
 from manage.history.timeline import Happening
 from manage.replication import replica_sync_state
 from manage.simulation import placement_explanation
-from manage.status import failover_readiness, health_check_results
+from manage.status import failover_readiness, health_check_results, replication_status
 from manage.wizards import descriptions
 from pengine.causes import incident_events
 from pengine.explain import availability_types, explanation_types
@@ -153,6 +153,8 @@ SCHEMA_NAMES: dict[str, type] = {
     "Story": timeline.Story,
     "FailoverReason": failover_readiness.FailoverReason,
     "ServiceFailover": failover_readiness.ServiceFailover,
+    "ReplicaStatus": replication_status.ReplicaStatus,
+    "WalStatus": replication_status.WalStatus,
     "Supposed": scenario_simulation.Supposed,
     "Supposition": injected_events.Supposition,
     "Sync": replica_sync_state.Sync,

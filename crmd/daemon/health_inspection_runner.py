@@ -14,6 +14,7 @@ from ipc.module_command import child_command
 PROGRAMS = {
     "surroundings": entry_points.NODE_INSPECTION,
     "replication": entry_points.REPLICATION_INSPECTION,
+    "postgresql": entry_points.POSTGRESQL_INSPECTION,
     "sbd": entry_points.SBD_INSPECTION,
     "relay": entry_points.REMOTE_INSPECTION,
 }

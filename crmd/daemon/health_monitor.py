@@ -117,7 +117,7 @@ class HealthMonitor:
             self._report = HealthReport(b"", text)
             self._alert(self._changes.failed(text))
         else:
-            self._report = HealthReport(run.findings, failover=run.failover)
+            self._report = HealthReport(run.findings, failover=run.failover, replication=run.replication)
             self._alert(self._changes.checked(run.problems))
 
     def _current(self) -> HealthReport:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
+from functools import cache
 
 from msgspec.structs import replace
 
 from cib.document import Document
 from crmd.client import ClientError
 from host.health.corosync_transport import about_local_transport
-from host.health.database_replication import about_replication
+from host.health.database_replication import about_replication, replica_statuses
 from host.health.failover.fencing import FencingReadiness
 from host.health.failover.findings import about_failover
 from host.health.failover.readiness import Observed, assess_failover
@@ -50,7 +51,9 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     if status.summary.fencing_enabled:
         found += with_sbd_findings(backend, about_last_test(document, test))
     evidence = with_readings(quorum_evidence(backend), document)
-    found += about_replication(status, lambda: cluster_of(document, int(time.time())), evidence.readings)
+    model = cache(lambda: cluster_of(document, int(time.time())))
+    found += about_replication(status, model, evidence.readings)
+    replication = list(replica_statuses(status, model, evidence.readings, int(time.time())))
     passed = Finding.of(
         WELL, "surroundings.ok", "no conflicting systemd units, processes or addresses, and no full disks"
     )
@@ -62,7 +65,7 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     is_sbd_broken = any(each.level == WRONG and each.code.startswith("fencing.sbd-") for each in found)
     observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, is_sbd_broken, shows_output=is_for_root)
     failover = assess_failover(document, status.services, observed, int(time.time()))
-    return LiveResults([*found, *about_failover(failover)], failover)
+    return LiveResults([*found, *about_failover(failover)], failover, replication)
 
 
 def _about_machines(backend: Backend) -> list[Finding]:

@@ -33,7 +33,8 @@ def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
     live = [published(each, started) for each in results.findings]
     found = assess(backend, status, data, live) if with_problems else []
     problems = tuple(problem_of(each) for each in found if each.is_notable)
-    return HealthRun(msgspec.json.encode(live), problems, encode_failover(results.failover))
+    replication = msgspec.json.encode(results.replication)
+    return HealthRun(msgspec.json.encode(live), problems, encode_failover(results.failover), replication)
 
 
 def published(finding: Finding, checked_at: int) -> Finding:

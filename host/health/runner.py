@@ -47,7 +47,7 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
             live = read_report(backend.client())
     else:
         live = results_for_file(Document.from_bytes(data, "the CIB"), status)
-    status.failover = list(live.failover)
+    status.failover, status.replication = list(live.failover), list(live.replication)
     return status, assess(backend, status, data, live.findings)
 
 

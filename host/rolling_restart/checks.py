@@ -30,8 +30,8 @@ from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live.node_control import plan_rejoin
 from manage.drill.live.preflight import Readiness, node_readiness
 from manage.drill.live.runner import recent_fencing_test
-from manage.replication.redis_state_collection import check_replication
 from manage.replication.replica_sync_state import Replica, Sync
+from manage.replication.state_collection import check_replication
 from manage.status.health_finding import WRONG
 from manage.status.model import ClusterStatus
 from manage.status.service_status import read_status_with_services

@@ -23,8 +23,8 @@ from manage.common.suggested_fix import advise
 from manage.common.tool_error import Failure
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.runner import failure_keys
-from manage.replication.redis_state_collection import check_replication
 from manage.replication.replica_sync_state import Replica, Sync
+from manage.replication.state_collection import check_replication
 from manage.status.node_patching import BEGIN, patching_step
 from manage.status.service_status import read_status_with_services
 

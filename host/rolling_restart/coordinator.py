@@ -23,7 +23,7 @@ from manage.drill.live import node_control
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.runner import POLL_BACKOFF_FACTOR, is_dc_idle, new_failures
-from manage.replication.redis_state_collection import check_replication
+from manage.replication.state_collection import check_replication
 from manage.status.model import ClusterStatus
 from manage.status.node_patching import AWAY, patching_step
 from manage.status.service_status import read_status_with_services

@@ -18,8 +18,8 @@ from host.rolling_restart.run_state import Run
 from manage.actions.rolling_restart_record import standby_set
 from manage.drill.failover_forecast import Fate, Forecaster
 from manage.drill.forecast_inputs import Evidence
-from manage.replication.redis_state_collection import check_replication
 from manage.replication.replica_sync_state import Replica
+from manage.replication.state_collection import check_replication
 from manage.simulation.settled_cib import settled
 from manage.status.service_status import read_status_with_services
 

@@ -403,7 +403,7 @@ class Forecaster:
         is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.operations)
         if replica is None or is_new:
             return Sync.UNKNOWN, "the instance would be newly started, and its storage may be empty or outdated"
-        return replica.sync, replica.detail
+        return replica.sync_at_promotion, replica.detail
 
     def _explained(self, fates: list[Fate], ending: SimulationResult, mends: list[Remedy]) -> Iterator[Fate]:
         wanted = [each.service for each in fates if not each.after][:EXPLAINED_MAX]

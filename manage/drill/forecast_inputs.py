@@ -32,8 +32,8 @@ from manage.actions.sbd import longest_wait
 from manage.cib_backend import Backend
 from manage.drill.quorum import Votes, corosync_votes
 from manage.history.incidents import decode_incidents
-from manage.replication.redis_state_collection import query_instances
 from manage.replication.replica_sync_state import Reading
+from manage.replication.state_collection import query_instances
 from manage.status.controller_status import fencing_views
 from manage.status.model import FencingView
 from pengine.working_set.cluster_model import Cluster

@@ -3,7 +3,8 @@
 | Module | Purpose |
 |---|---|
 | `promotable_instances` | lists the running instances of promotable clones and bundles |
-| `redis` | queries a Redis instance on this host |
-| `redis_state_collection` | has the host of each Redis instance run that query |
-| `replica_sync_state` | decides from this evidence whether each instance is in sync (pure) |
+| `redis`, `postgresql` | query an instance on this host, or in one of its `containers` |
+| `state_collection` | has the host of each instance run that query |
+| `replica_sync_state` | decides from this evidence which of the `sync_states` each instance is in (pure) |
+| `postgresql_verdict` | makes that decision for PostgreSQL, and identifies the fault (pure) |
 """

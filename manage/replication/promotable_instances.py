@@ -13,6 +13,9 @@ from pengine.status.digest_check import current_parameters
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 REDIS, DRBD = "redis", "drbd"
+POSTGRESQL, PGSQL, PAF = "postgresql", "pgsql", "pgsqlms"
+POSTGRESQL_AGENTS = (POSTGRESQL, PGSQL, PAF)
+"""Pacekeeper's agent, the agent of resource-agents, and PostgreSQL Automatic Failover."""
 
 
 class Instance(Struct, frozen=True, kw_only=True):
@@ -60,7 +63,7 @@ def running_instances(cluster: Cluster) -> Iterator[Instance]:
 
 def _instance(cluster: Cluster, primitive: Resource, node: Node, host: Node, container: str) -> Instance:
     uses_host = primitive.meta.get("container-attribute-target", "").lower() == "host"
-    needs_parameters = primitive.type in (REDIS, DRBD, "pgsql")
+    needs_parameters = primitive.type in (REDIS, DRBD, *POSTGRESQL_AGENTS)
     return Instance(
         resource=primitive.base_id,
         agent=primitive.type,

@@ -13,6 +13,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from manage.replication.containers import exec_command
+
 _SOCKET_S, _CONTAINER_S, _CATCH_UP_S = 3.0, 12.0, 1.0
 _ANSWER_BYTES_MAX = 64 * 1024
 _IN_CONTAINER = r"""
@@ -98,10 +100,7 @@ def _ask_socket(query: RedisQuery) -> bytes:
 
 
 def _ask_container(query: RedisQuery) -> bytes:
-    name = re.fullmatch(r"\w.*-(podman|docker)-[0-9]+", query.container)
-    if name is None:
-        raise OSError(f"{query.container} is not a container of a bundle")
     inside = ["sh", "-c", _IN_CONTAINER, "sh", query.config, query.socket, query.client]
-    command = ["timeout", "-s", "KILL", f"{_CONTAINER_S:g}", name[1], "exec", query.container, *inside]
+    command = ["timeout", "-s", "KILL", f"{_CONTAINER_S:g}", *exec_command(query.container), *inside]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as run:
         return run.stdout.read(_ANSWER_BYTES_MAX) if run.stdout is not None else b""

@@ -7,49 +7,22 @@ for DRBD, whose agent derives the score from the disk state.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from enum import StrEnum
 
 from msgspec import Struct
 
 from cib.values.scalars import format_score
-from manage.replication.promotable_instances import DRBD, REDIS, Instance
+from manage.replication.postgresql import PostgresState
+from manage.replication.postgresql_verdict import Fault, Verdict, judge_primary, judge_standby, wal_status
+from manage.replication.promotable_instances import DRBD, PAF, POSTGRESQL, REDIS, Instance
 from manage.replication.redis import RedisState
+from manage.replication.sync_states import Sync
+from manage.status.replication_status import WalStatus
+
+__all__ = ["Reading", "Replica", "Sync", "judge_replicas"]
 
 _DRBD_UP_TO_DATE = 10_000
 """The promotion score that DRBD's agent sets by default for a disk that is UpToDate."""
 _NOT_QUERIED = RedisState("", "no live data is available")
-
-
-class Sync(StrEnum):
-    """The replication state of an instance."""
-
-    PRIMARY = "primary"
-    IN_SYNC = "in-sync"
-    ASYNCHRONOUS = "asynchronous"
-    """It replicates as configured, but may lack the latest commits."""
-    BEHIND = "behind"
-    BROKEN = "broken"
-    UNKNOWN = "unknown"
-
-    @property
-    def has_all_data(self) -> bool:
-        """Whether the instance is known to have the current data."""
-        return self in (Sync.PRIMARY, Sync.IN_SYNC)
-
-    @property
-    def is_healthy(self) -> bool:
-        """Whether the instance is known to work as configured."""
-        return self.has_all_data or self is Sync.ASYNCHRONOUS
-
-
-_PGSQL_STATES = {
-    "STREAMING|SYNC": Sync.IN_SYNC,
-    "STREAMING|QUORUM": Sync.IN_SYNC,
-    "STREAMING|ASYNC": Sync.ASYNCHRONOUS,
-    "STREAMING|POTENTIAL": Sync.ASYNCHRONOUS,
-    "DISCONNECT": Sync.BROKEN,
-    "LATEST": Sync.UNKNOWN,  # left over from the time when this standby was the primary
-}
 
 
 class Reading(Struct, frozen=True):
@@ -58,7 +31,7 @@ class Reading(Struct, frozen=True):
     resource: str
     node: str
     host: str
-    state: RedisState
+    state: RedisState | PostgresState
 
 
 class Replica(Struct, frozen=True):
@@ -70,28 +43,47 @@ class Replica(Struct, frozen=True):
     """The evidence, or the reason why there is none. For display only."""
     histories: tuple[str, ...] = ()
     """For a primary, the IDs of its current and previous replication history, if the service has such IDs."""
+    fault: Fault | None = None
+    wal: WalStatus | None = None
+
+    @property
+    def sync_at_promotion(self) -> Sync:
+        """The state to expect if the instance is promoted.
+
+        With PAF and Pacekeeper's agent, an asynchronous standby receives all WAL during a clean switchover. Whether
+        it lacks data therefore depends on how the primary stops.
+        """
+        may_catch_up = self.sync is Sync.ASYNCHRONOUS and self.instance.agent in (POSTGRESQL, PAF)
+        return Sync.UNKNOWN if may_catch_up else self.sync
 
 
 def judge_replicas(instances: Sequence[Instance], readings: Iterable[Reading]) -> list[Replica]:
     """Return the replication state of each instance."""
     states = {(each.resource, each.node, each.host): each.state for each in readings}
-
-    def state_of(instance: Instance) -> RedisState:
-        return states.get((instance.resource, instance.node, instance.host), _NOT_QUERIED)
-
-    primaries = {each.resource: state_of(each) for each in instances if each.is_promoted}
+    redis = {key: state for key, state in states.items() if isinstance(state, RedisState)}
+    postgresql = {key: state for key, state in states.items() if isinstance(state, PostgresState)}
+    primaries = {each.resource: (each.resource, each.node, each.host) for each in instances if each.is_promoted}
     replicas = []
     for each in instances:
-        if each.is_promoted:
-            replicas.append(_primary(each, state_of(each)))
-        elif each.agent == REDIS:
-            replicas.append(Replica(each, *_redis_replica(state_of(each), primaries.get(each.resource))))
+        own, primary = (each.resource, each.node, each.host), primaries.get(each.resource)
+        if each.agent != REDIS:
+            replicas.append(_judge(each, postgresql.get(own), postgresql.get(primary) if primary else None))
+        elif each.is_promoted:
+            replicas.append(_redis_primary(each, redis.get(own, _NOT_QUERIED)))
         else:
-            replicas.append(Replica(each, *(_pgsql_standby(each) or _by_promotion_score(each))))
+            source = redis.get(primary, _NOT_QUERIED) if primary else None
+            replicas.append(Replica(each, *_redis_replica(redis.get(own, _NOT_QUERIED), source)))
     return replicas
 
 
-def _primary(instance: Instance, state: RedisState) -> Replica:
+def _judge(instance: Instance, state: PostgresState | None, primary: PostgresState | None) -> Replica:
+    """Judge an instance by PostgreSQL's answers and attributes if it has any, and otherwise by its promotion score."""
+    verdict = judge_primary(state) if instance.is_promoted else judge_standby(instance, state, primary)
+    sync, detail, fault = verdict or Verdict(*_by_promotion_score(instance))
+    return Replica(instance, sync, detail, fault=fault, wal=wal_status(state, primary))
+
+
+def _redis_primary(instance: Instance, state: RedisState) -> Replica:
     if state.role not in ("", "master"):
         return Replica(instance, Sync.BROKEN, "the cluster promoted this instance, but Redis runs as a replica")
     histories = (state.history, state.previous_history) if state.history else ()
@@ -122,24 +114,6 @@ def _compare(replica: RedisState, primary: RedisState) -> tuple[Sync, str]:
     if replica.offset < primary.offset:
         return Sync.BEHIND, f"{primary.offset - replica.offset} bytes behind the primary"
     return Sync.IN_SYNC, "this replica has reached the primary's replication offset"
-
-
-def _pgsql_standby(instance: Instance) -> tuple[Sync, str] | None:
-    """Return a PostgreSQL standby's sync state from the pgsql agent's node attributes, or None if they do not show it.
-
-    The `-data-status` attribute is permanent and can be stale after the standby disconnects, so `-status` is checked
-    too. The agent on the primary updates both attributes only for the nodes in `node_list`.
-    """
-    listed = instance.parameters.get("node_list", "").lower().split()
-    if listed and {instance.node.lower(), instance.host.lower()}.isdisjoint(listed):
-        return (
-            Sync.UNKNOWN,
-            f"{instance.host} is not in node_list, so the agent neither tracks nor promotes this standby",
-        )
-    data = instance.attributes.get(f"{instance.resource}-data-status")
-    if data != "DISCONNECT" and instance.attributes.get(f"{instance.resource}-status") == "HS:alone":
-        return Sync.BROKEN, "HS:alone"
-    return None if data is None else (_PGSQL_STATES.get(data, Sync.BEHIND), data)
 
 
 def _by_promotion_score(instance: Instance) -> tuple[Sync, str]:

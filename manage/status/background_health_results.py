@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from ipc import exit_codes
@@ -18,6 +19,7 @@ from ipc.transport.safe_decoding import from_json
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import UNSEEN, Finding
 from manage.status.model import ClusterStatus
+from manage.status.replication_status import ReplicaStatus
 
 NO_DC = "there is no DC"
 RESTRICTED = "the check results are available only on a cluster member, to users who may read the whole configuration"
@@ -30,6 +32,7 @@ class LiveResults(NamedTuple):
 
     findings: list[Finding]
     failover: Sequence[ServiceFailover] = ()
+    replication: Sequence[ReplicaStatus] = ()
 
 
 def encode_failover(services: Sequence[ServiceFailover]) -> bytes:
@@ -53,6 +56,31 @@ def still_current(results: Sequence[ServiceFailover], status: ClusterStatus) -> 
     unusable = {each.name for each in status.nodes if each.unclean or each.standby or not each.online}
     results = [each for each in results if unusable.isdisjoint(each.ready)]
     return [each for each in results if each.service in running and running[each.service].issubset(each.active)]
+
+
+def decode_replication(data: bytes) -> tuple[ReplicaStatus, ...]:
+    """Decode `HealthReport.replication`. The result is empty if the DC reported none."""
+    try:
+        return tuple(from_json(data, list[ReplicaStatus]))
+    except msgspec.MsgspecError:
+        return ()
+
+
+def current_replicas(results: Sequence[ReplicaStatus], status: ClusterStatus) -> list[ReplicaStatus]:
+    """Drop the instances that have stopped or changed roles since the background check, and their replicas."""
+    if not results:
+        return []
+    online = {each.name for each in status.nodes if each.online and not each.unclean}
+    running = {
+        (base_name(each.id), node.name, each.role == "Promoted")
+        for top in status.resources
+        for each in top.primitives()
+        for node in each.nodes
+        if node.name in online and not each.failed
+    }
+    changed = {each for each in results if (each.resource, each.node, each.is_promoted) not in running}
+    switched = {each.resource for each in changed if each.is_promoted}
+    return [each for each in results if each not in changed and each.resource not in switched]
 
 
 def decode_report(answer: bytes) -> HealthReport:
@@ -85,7 +113,9 @@ def read_report(client: Client) -> LiveResults:
         while dc := client.state().dc:
             report = decode_report(client.incidents(dc, READ_HEALTH))
             if not report.is_pending or time.monotonic() > deadline:
-                return LiveResults(findings_in(report), decode_failover(report.failover))
+                return LiveResults(
+                    findings_in(report), decode_failover(report.failover), decode_replication(report.replication)
+                )
             time.sleep(_POLL_S)
     except ClientError as error:
         return LiveResults([not_run(RESTRICTED if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text)])

@@ -9,6 +9,7 @@ from msgspec import Struct, field
 from ipc.status_notices import Notices
 from ipc.tolerated_failures import ToleratedFailures
 from manage.status.failover_readiness import ServiceFailover
+from manage.status.replication_status import ReplicaStatus
 from manage.status.result_codes import status_text
 from pengine.explain.availability_types import Service
 from stonith.messages import FencingState
@@ -394,3 +395,5 @@ class ClusterStatus(Struct):
     """The state of each service. Empty unless requested (see `manage.status.service_status`)."""
     failover: list[ServiceFailover] = field(default_factory=list)
     """The failover readiness of each running service. Only the health check fills it in."""
+    replication: list[ReplicaStatus] = field(default_factory=list)
+    """The replication state of each database instance. Only the health check fills it in."""

@@ -15,6 +15,7 @@ from ipc.lazy_import import on_demand
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_check_results import CheckResult, check_results, failure_summary
 from manage.status.health_finding import Finding
+from manage.status.replication_status import ReplicaStatus
 from pengine.explain.availability_types import Service
 
 if TYPE_CHECKING:
@@ -35,6 +36,8 @@ class ClusterHealth(Struct, frozen=True):
     checks: list[CheckResult]
     failover: list[ServiceFailover]
     """The failover readiness of each running service."""
+    replication: list[ReplicaStatus]
+    """The replication state of each running Redis, PostgreSQL and DRBD instance."""
 
 
 def health(session: ShellSession, arguments: list[str]) -> None:
@@ -51,7 +54,7 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     checks = check_results(found)
     if any(word in _QUIET for word in arguments):
         found = [each for each in found if each.is_notable]
-    document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover)
+    document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover, seen.replication)
     lines = (finding.line(int(time.time())) for finding in found)
     session.report(document, json_text(document) if "--json" in arguments else "\n".join(lines))
     if verdict := failure_summary(found):

@@ -63,6 +63,7 @@ _FENCE_TOOLS = dict.fromkeys(IPMI_AGENTS, "ipmitool") | {
 }  # fmt: skip
 _PROVIDES = {
     **dict.fromkeys((*ADDRESSES, "Filesystem", "apache", "nginx", "pgsql", "mysql", "redis", "Dummy", "portblock"), ""),
+    "postgresql": "",
     **dict.fromkeys(("LVM", "LVM-activate", "drbd", "iscsi", "Raid1", "mdraid", "crypt", "lvmlockd"), "device"),
     **dict.fromkeys(("vmac", "iface-vlan", "iface-bridge"), "interface"),
 }

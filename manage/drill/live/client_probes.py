@@ -35,7 +35,7 @@ _PORT_PARAMETERS = ("port", "pgport")
 _USUAL_PORTS = {
     "apache": (80, 443), "nginx": (80, 443), "httpd": (80, 443), "apache2": (80, 443), "haproxy": (80, 443),
     "pgsql": (5432,), "pgsqlms": (5432,), "redis": (6379,), "nfsserver": (2049,), "exportfs": (2049,),
-    "postfix": (25,),
+    "postfix": (25,), "postgresql": (5432,),
 }  # fmt: skip
 """The default ports of each agent or systemd unit, used if no parameter specifies a port."""
 _BLOCKING = ("mysql", "mariadb", "galera")

@@ -37,7 +37,7 @@ from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.report import Plan, Report, lines, report
 from manage.drill.live.state_machine import Act, DrillStateMachine, Observation
 from manage.history.incidents import decode_incidents
-from manage.replication.redis_state_collection import check_replication
+from manage.replication.state_collection import check_replication
 from manage.status.controller_status import fencing_views
 from manage.status.model import ClusterStatus
 from manage.status.service_status import read_status_with_services

@@ -94,6 +94,7 @@ class Controller:
         self.incidents: list[Incident] = []
         self.incidents_since = 1
         self.failover = []
+        self.replication = []
         self.checked = [Finding.of(WELL, f"{check}.ok", f"{check} passed") for check in ("machines", "surroundings")]
         self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
@@ -139,7 +140,11 @@ class Controller:
                     document = Document.from_bytes(self.document.encode() or b"<cib/>")
                     connection.send(encode(outline(request, document, self.seen)))
                 case ReadIncidents() if request.since_ms == READ_HEALTH:
-                    report = HealthReport(msgspec.json.encode(self.checked), failover=encode_failover(self.failover))
+                    report = HealthReport(
+                        msgspec.json.encode(self.checked),
+                        failover=encode_failover(self.failover),
+                        replication=msgspec.json.encode(self.replication),
+                    )
                     connection.send(encode(Output(request.id, 0, msgspec.json.encode(report))))
                 case ListDivergences():
                     connection.send(encode(Divergences(request.id, ())))

@@ -13,6 +13,7 @@ from manage.common.suggested_fix import advise
 from manage.status.background_health_results import not_run
 from manage.status.failover_readiness import FailoverReason, ServiceFailover
 from manage.status.health_finding import NEVER_RESET, UNSEEN, WRONG, Finding
+from manage.status.replication_status import ReplicaStatus, WalStatus
 from tests.unit.console.clusters import AT, HEALTHY
 from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import Person, at_night
@@ -53,6 +54,27 @@ def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monke
         assert 'check="fence-targets"' not in metrics
 
     at_night(tmp_path, HEALTHY, play)
+
+
+def test_replication_is_shown_until_the_roles_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("console.cluster_subscription.TICK_S", 0.05)
+    primary = ReplicaStatus("db", "n1", True, "primary", "well", "", AT, WalStatus("primary", 2))
+    standby = ReplicaStatus("db", "n2", False, "behind", "risk", "paused", AT, WalStatus("standby", 2, 0, 2048, True))
+
+    async def play(here: House, person: Person) -> None:
+        here.controller.replication = [primary, standby]
+        page = await says_soon(person, "replay lag")
+        assert "db on n2 behind timeline 2, receive lag 0 B, replay lag 2.0 KiB paused" in page
+        assert (await person.browser.get("/api/v1/health")).json()["replication"][1]["wal"]["is_replay_paused"]
+        metrics = (await person.browser.get("/metrics")).text
+        assert 'pacekeeper_replication_state{resource="db",node="n2",state="behind"} 1' in metrics
+        assert 'pacekeeper_postgresql_replay_lag_bytes{resource="db",node="n2"} 2048' in metrics
+
+        here.controller.replication = [replace(primary, node="n3"), standby]
+        here.controller.checked = [DUPLICATE]
+        assert "replay lag" not in await says_soon(person, "address is in use")
+
+    at_night(tmp_path, cib("pgsql", {}).decode(), play)
 
 
 def test_a_restricted_user_sees_the_background_checks_as_not_run(tmp_path: Path) -> None:

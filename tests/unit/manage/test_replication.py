@@ -18,8 +18,8 @@ from host.health.database_replication import about_replication, replication_find
 from lab.single_node import wait_for
 from manage.replication.promotable_instances import Instance
 from manage.replication.redis import RedisState
-from manage.replication.redis_state_collection import query_instances
 from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
+from manage.replication.state_collection import query_instances
 from manage.status.conditions import cluster_of
 from manage.status.reader import read_status
 
@@ -27,7 +27,7 @@ PRIMARY = RedisState("master", history="one", offset=100)
 FOLLOWING = replace(PRIMARY, role="slave", is_linked=True)
 FIRST = Instance(resource="db", agent="redis", node="b-0", host="n1", container="b-podman-0", is_promoted=True)
 SECOND = replace(FIRST, node="b-1", host="n2", is_promoted=False, attributes={"master-db": "1"})
-INSPECT = "manage.replication.redis_state_collection.inspect_node"
+INSPECT = "manage.replication.state_collection.inspect_node"
 
 
 def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: str = "") -> bytes:
@@ -175,10 +175,11 @@ def test_a_database_without_evidence_is_reported_as_not_checked(agent: str) -> N
 
 
 def test_a_standby_outside_node_list_is_not_said_to_be_disconnected() -> None:
-    ((level, why),) = said(cib("pgsql", {"node_list": "other"}, noted="HS:alone"))
+    ((level, why),) = said(cib("pgsql", {"node_list": "other"}, noted="HS:alone"), is_live=False)
     assert (level, "is not in node_list" in why) == ("?", True)
 
 
 def test_a_disconnected_postgresql_standby_is_reported() -> None:
-    assert said(cib("pgsql", {}, noted="HS:alone")) == [("wrong", "HS:alone")]
-    assert said(cib("pgsql", {}, noted="STREAMING|SYNC").replace(b"db-status", b"db-data-status")) == [("well", "")]
+    assert said(cib("pgsql", {}, noted="HS:alone"), is_live=False) == [("wrong", "HS:alone")]
+    streaming = cib("pgsql", {}, noted="STREAMING|SYNC").replace(b"db-status", b"db-data-status")
+    assert said(streaming, is_live=False) == [("well", "")]
