@@ -324,7 +324,7 @@ def test_wizard_configurations_have_no_findings(name):
 @pytest.mark.parametrize(
     ("page", "words"),
     [
-        ("databases.md", "primitive db "), ("databases.md", "primitive cache "), ("databases.md", "primitive hana "),
+        ("databases.md", "primitive cache "), ("databases.md", "primitive hana "),
         ("bundles.md", "primitive cache "), ("cluster-filesystems.md", "primitive dlm "),
     ],
 )  # fmt: skip

@@ -6,11 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lab.namespaces.lab import CLIENT_ADDRESS
 from lab.soak.cluster import lacking
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, cluster, join_line, machines
-from tests.lab.services.test_replicated_databases import Rows, of_this_debian, promoted
+from tests.lab.pgsql_agent import set_up_pgsql
+from tests.lab.services.test_replicated_databases import Rows, promoted
 from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -57,15 +57,8 @@ def reboot_all(site: Site, command: str, coordinator: str) -> list[str]:
 
 
 def set_up_postgresql(site: Site) -> str:
-    """Set up replication as in the manual, and return the primary's node."""
-    site.says("pg_lsclusters", "online")
-    site.everywhere(block("databases.md", "store the replication password"))
-    site.do(of_this_debian(block("databases.md", "Create and start the database on node1")), "node1")
-    site.do(f"echo host all all {CLIENT_ADDRESS}/32 trust >>/var/lib/postgresql/ha/data/pg_hba.conf", "node1")
-    site.everywhere(block("databases.md", "take a base backup"), ["node2", "node3"])
-    site.do(of_this_debian(block("databases.md", "Stop the database on node1")), "node1")
-    resources = of_this_debian(block("databases.md", "Define the PostgreSQL resources"))
-    site.configure(resources.replacing({"node1 node2": "node1 node2 node3"}))
+    """Set up replication with the pgsql agent, and return the primary's node."""
+    set_up_pgsql(site)
     primary = promoted(site, "dbs")
     site.says("crm_mon -1A", "HS:sync")
     site.says(f"{ROLL} --dry-run", "all preconditions are met", f"3. {primary}: ")

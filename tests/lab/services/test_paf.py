@@ -1,5 +1,6 @@
 """Test PostgreSQL replication, failover and failback with Debian's PAF, set up as its manual describes."""
 
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,6 +10,7 @@ from lab.namespaces.lab import Lab
 from lab.soak.cluster import binaries, lacking
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.failover_readiness import assert_ready_to_fail_over
+from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1500)]
 
@@ -87,6 +89,13 @@ class Site:
         self.sql(leader, f"create table if not exists rows (name text); insert into rows values ('{row}')")
         self.lab.wait_for(f"{nodes} have {row}", lambda: all(row in self.rows(node) for node in nodes))
 
+    def wait_health(self, text: str) -> None:
+        def is_reported() -> bool:
+            time.sleep(2)
+            return text in self.lab["node3"].run(["crm", "cluster", "health"], check=False).stdout
+
+        self.lab.wait_for(f"health reports '{text}'", is_reported)
+
     def rows(self, node: str) -> list[str]:
         return self.sql(node, "select name from rows")
 
@@ -122,6 +131,10 @@ def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
     assert site.wait_replicating(*NAMES) == "node1"
     site.write("node1", "first", *NAMES)
     assert_ready_to_fail_over(lab["node1"])
+    site.wait_health("pg is replicated from node1 to node2, node3: node2 is asynchronous, timeline ")
+    site.sql("node2", "select pg_wal_replay_pause()")
+    site.wait_health("WAL replay is paused")
+    site.sql("node2", "select pg_wal_replay_resume()")
 
     lab.power_cut("node1")
     leader = site.wait_replicating("node2", "node3")
@@ -140,3 +153,21 @@ def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
     site.write("node1", "third", *NAMES)
     assert site.rows("node1") == ["first", "second", "third"]
     assert "fail-count" not in lab["node1"].run(["cibadmin", "-Q"]).stdout
+
+
+@pytest.mark.long(seconds=60, watches=("docs/user/databases.md", "ocf/postgres"))
+def test_the_manual_converts_paf_without_copying_data(site: Site) -> None:
+    def inodes() -> list[int]:
+        return [site.lab[node].file(f"{DATA}/base").stat().st_ino for node in NAMES]
+
+    assert site.wait_replicating(*NAMES) == "node1"
+    site.write("node1", "before", *NAMES)
+    before = inodes()
+    for step in (
+        block("databases.md", "delete the old resources").replacing({"dbs": "pgs", "db": "pg"}),
+        block("databases.md", "Naming any node other than"),
+    ):
+        site.lab["node1"].run(["sh", "-ec", step.text])
+    site.wait_health("db is replicated from node1 to node2, node3")
+    site.write("node1", "after", *NAMES)
+    assert (site.rows("node3"), inodes()) == (["before", "after"], before)

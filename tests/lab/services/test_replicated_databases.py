@@ -1,4 +1,4 @@
-"""Follows the manual to set up PostgreSQL and Redis, and checks that failover loses no acknowledged write."""
+"""Operates the pgsql and redis agents as in the manual, and checks that failover loses no acknowledged write."""
 
 import sys
 from collections.abc import Iterator
@@ -6,11 +6,11 @@ from contextlib import contextmanager
 
 import pytest
 
-from lab.namespaces.lab import CLIENT_ADDRESS
 from lab.soak.client import read_acknowledged
-from lab.soak.cluster import binaries, lacking
+from lab.soak.cluster import lacking
 from tests.lab.debian_site import Site, cluster
-from tests.manual import Block, block
+from tests.lab.pgsql_agent import PACKAGES, set_up_pgsql
+from tests.manual import block
 
 WATCHED = ("docs/user/databases.md", "host/health/database_replication.py", "manage/replication")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -59,10 +59,6 @@ class Rows:
         assert self._site.lab.client.run(self._command("missing")).stdout.split() == []
 
 
-def of_this_debian(lines: Block) -> Block:
-    return lines.replacing({"/usr/lib/postgresql/15/bin": str(binaries())})
-
-
 @pytest.mark.long(seconds=170, watches=WATCHED)
 @pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")
 def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
@@ -75,18 +71,16 @@ def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
     def copy_anew(name: str) -> None:
         site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])
         site.settle(OTHER[name])  # the agent writes to the directory until it is stopped
-        assert "wrong  db has no working replica" in site.ask("crm cluster health", OTHER[name])
+        health = site.ask("crm cluster health", OTHER[name])
+        assert "wrong  db has no working replica" in health
+        assert f"Once a primary runs, rebuild {name}" in health
+        rebuild = block("databases.md", "### Rebuilding a former primary").text
+        assert site.ask(f"{rebuild}echo $?", OTHER[name]) == "1\n"  # It is harmless on the primary.
         site.do(block("databases.md", "### Rebuilding a former primary").replacing({"node1": name}), name)
         replicates(OTHER[name])
 
-    with cluster(packages=["postgresql-common", "resource-agents"]) as site:
-        site.says("pg_lsclusters", "online")
-        site.everywhere(block("databases.md", "store the replication password"))
-        site.do(of_this_debian(block("databases.md", "Create and start the database on node1")), "node1")
-        site.do(f"echo host all all {CLIENT_ADDRESS}/32 trust >>/var/lib/postgresql/ha/data/pg_hba.conf", "node1")
-        site.do(block("databases.md", "take a base backup"), "node2")
-        site.do(of_this_debian(block("databases.md", "Stop the database on node1")), "node1")
-        assert "WARNING" not in site.configure(of_this_debian(block("databases.md", "Define the PostgreSQL resources")))
+    with cluster(packages=PACKAGES) as site:
+        set_up_pgsql(site)
         rows = Rows(site)
         with rows.written():
             first = promoted(site, "dbs")
@@ -115,6 +109,14 @@ def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
 
             site.do("kill -9 $(ps -C postgres -o pid=) || :", first)  # one that serves a client may end before its turn
             assert promoted(site, "dbs", but_on=first) == second
+            rows.go_on_and_are_all_there()
+
+            site.do("kill -9 $(ps -C postgres -o pid=) || :", second)
+            site.wait("no instance runs", lambda: not site.where("dbs"))
+            site.do("crm resource cleanup db")
+            site.says("crm cluster health", f"Remove PGSQL.lock only on {second}", f"rebuild {first}")
+            site.settle()
+            site.do("rm /var/lib/postgresql/ha/PGSQL.lock; crm resource cleanup db", second)
             rows.go_on_and_are_all_there()
         assert [name for _, _, name in site.lab.fencings] == [first]
         assert "ready to accept" in site.do("cat /var/log/postgresql/ha.log", second)
