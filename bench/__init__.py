@@ -7,6 +7,7 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `shortest`: virtual IP failover and false alarms with minimal timeouts, compared with keepalived
 - `fencing`: the cluster's overhead before and after a fence agent runs
 - `sbd`: downtime with SBD fencing, compared with another version and with the drill's estimate
+- `postgresql`: the gap in a database's writes during switchover and failover, compared with Patroni
 - `cold_start`: startup time of three nodes
 - `scheduling`: scheduler CPU time
 - `commands`, `shell`: latency of the command-line tools and of `crm`
