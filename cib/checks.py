@@ -13,11 +13,13 @@ from msgspec.structs import replace
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.resource_meta import META_BY_NAME
+from cib.catalogue.setting_names import OPTION_NAMES, intended_name
 from cib.catalogue.supported_resource_classes import not_run_message, why_not_run
 from cib.catalogue.value_checks import problem
 from cib.checking.bundle_storage import check_bundle_storage
 from cib.checking.contradictory_constraints import check_placement
 from cib.checking.failure_tolerance import check_failure_tolerance
+from cib.checking.ineffective_settings import check_ineffective_settings, proper_place
 from cib.checking.ordering_loops import describe_loop, ordering_loops
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
 from cib.document import Document
@@ -57,6 +59,11 @@ def check(document: Document) -> tuple[Report, ...]:
         *_check_fencing(document, options),
         *_check_nodes(document),
         *_check_resources(document),
+        *(
+            report
+            for each in document.root.iterchildren("configuration")
+            for report in check_ineffective_settings(each)
+        ),
         *check_failure_tolerance(document),
         *_check_constraints(document),
         *check_placement(document, options),
@@ -101,8 +108,10 @@ def _check_options(document: Document, options: ClusterOptions) -> Iterable[Repo
         # Tools store their own options in other property sets. Those are not cluster options.
         own = parent is not None and parent.get("id") == BOOTSTRAP_OPTIONS
         if own and name and option is None and not name.startswith(_OF_AGENTS):
-            near = get_close_matches(name, sorted(OPTION_BY_NAME), n=1)
-            hint = f"; did you mean '{near[0]}'?" if near else ""
+            near = intended_name(name, OPTION_NAMES) or "".join(get_close_matches(name, sorted(OPTION_BY_NAME), n=1))
+            hint = f"; did you mean '{near}'?" if near else ""
+            if not near.startswith(name):
+                hint = proper_place(name) or hint
             yield _report("option.unknown", "warning", f"unknown cluster option '{name}'{hint}", pair)
     fences = options.values.get("no-quorum-policy", "").lower() in ("fence", "suicide")
     if fences and not options.stonith_enabled:

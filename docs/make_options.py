@@ -30,7 +30,8 @@ BEGINNING = """\
 # Options reference
 
 This page lists the cluster options, resource meta attributes and operation attributes, with their defaults.
-`crm configure verify` reports unknown names and invalid values.
+Names must match exactly: the cluster ignores `is_managed`. A commit, `crm configure verify` and `crm cluster health`
+warn about misspelt or misplaced names and invalid values. Custom meta attributes and operation parameters are allowed.
 
 - A **duration** is a number of seconds, or a number with a unit: `500ms`, `30s`, `2min`, `1h` or `PT1M30S`. Decimal
   places are ignored, so write `1500ms` instead of `1.5s`.

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
+from cib.catalogue.setting_names import DEVICE_NAMES, intended_name
 from cib.values.scalars import interval_ms_or, leading_integer
 from stonith.device import MEANS_OFF, Device, delay_items
 from stonith.host_mapping import has_literal_backslash, host_map_items
@@ -16,7 +17,9 @@ def parameter_warnings(device: Device) -> Iterator[str]:
     yield from _check_delays(device.parameters.get("pcmk_delay_base", ""))
     yield from _check_action(device)
     for name, value in device.parameters.items():
-        if name.startswith("pcmk_") and value and (problem := _problem(name, value)):
+        if meant := intended_name(name, DEVICE_NAMES):
+            yield f"{name}={value} is ignored: there is no such fencing parameter; did you mean '{meant}'?"
+        elif name.startswith("pcmk_") and value and (problem := _problem(name, value)):
             yield f"{name}={value} is ignored: {problem}"
 
 

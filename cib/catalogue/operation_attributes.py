@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Operation properties".
 
 from __future__ import annotations
 
-from cib.catalogue.option_definition import Setting
+from cib.catalogue.option_definition import Setting, by_name
 from ipc.tolerated_failures import LIMIT_MAX, TOLERATED_FAILURES
 
 OPERATION_ATTRIBUTES = (
@@ -42,5 +42,6 @@ OPERATION_ATTRIBUTES = (
         "once. In XML, this is an instance attribute of the operation.",
     ),
 )
+OPERATION_BY_NAME = by_name(OPERATION_ATTRIBUTES)
 NO_DEFAULTS = ("interval", "role", "enabled", TOLERATED_FAILURES)
 """Attributes that must be set on each operation. They are ignored in `op_defaults`."""

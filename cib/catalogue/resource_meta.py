@@ -148,3 +148,5 @@ DEVICE_META = (
 """Additional meta attributes of fence devices."""
 META_BY_NAME = by_name((*RESOURCE_META, *CLONE_META, *GROUP_META, *DEVICE_META))
 """All meta attributes, keyed by current and former names."""
+INTERNAL_META = ("container", "external-ip", "internal")
+"""Meta attributes that the scheduler sets on the implicit resources of guest nodes and bundles."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 
+from cib.checking.ineffective_settings import INEFFECTIVE
 from cib.document import Document
 from cib.values.validation_reports import Report
 from crmsh.invocation.cib_selection import open_backend
@@ -34,7 +35,7 @@ TOOL = Tool(
     ),
     words=True,
 )
-_LIKELY_TYPOS = ("agent.missing", "agent.parameter.unknown")
+_LIKELY_TYPOS = ("agent.missing", "agent.parameter.unknown", INEFFECTIVE)
 """Warnings that are printed even without -V."""
 
 
@@ -58,6 +59,8 @@ def _answer(call: ToolCall) -> int:
     if is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
         copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)
         reports += check_resources(copy, backend, whole=True) + missing_monitors(copy, whole=True)
+    else:
+        reports = [each for each in reports if each.code != INEFFECTIVE]
     invalid = any(report.severity == "error" for report in reports)
     grave = [report for report in reports if report.severity == "error" or report.code in FAILING_WARNINGS]
     if call.as_xml:

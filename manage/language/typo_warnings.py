@@ -6,9 +6,7 @@ import re
 from collections.abc import Iterable
 from difflib import get_close_matches
 
-from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
-from cib.catalogue.resource_meta import META_BY_NAME as known
-from cib.catalogue.resource_meta import RESOURCE_META
+from cib.catalogue.setting_names import META_NAMES, OPERATION_NAMES, OPTION_NAMES, intended_name
 from manage.language.parsed_objects import (
     Alert,
     AttributeSet,
@@ -23,6 +21,12 @@ from manage.language.paste_errors import typographic_quote
 
 _KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")
 
+_SETTING_NAMES = {
+    "property": OPTION_NAMES,
+    **dict.fromkeys(("meta", "rsc_defaults"), META_NAMES),
+    **dict.fromkeys(("op_params", "op_meta", "op_defaults"), OPERATION_NAMES),
+}
+
 _PLACEHOLDER = re.compile(r"<[^<>]*[^<>/]>$")
 """Matches a placeholder such as `<address>` that was copied from a manual."""
 
@@ -34,10 +38,10 @@ def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> l
     """Return warnings about probable typos and omissions in a configuration object.
 
     Set `is_typed` while the user is still typing the line, to suppress the warning about a missing monitor interval.
+    Misspelt settings are included only then, because the checks of a commit report them.
     """
     if isinstance(thing, Properties):
-        # Unknown cluster properties are reported by the commit check instead.
-        unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
+        unknown = _misspelt_settings(thing.keyword, thing.content) if is_typed else []
         return unknown + _check_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
     if isinstance(thing, (Node, Alert)):
         return [
@@ -62,8 +66,8 @@ def warnings_for_object(thing: ConfigurationObject, is_typed: bool = False) -> l
                 sets.append(part)
     for content in sets:
         warnings += _check_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
-        if content.keyword == "meta":
-            warnings += _unknown_meta(thing.id, content)
+        if is_typed:
+            warnings += _misspelt_settings(content.keyword, content)
         for pair in content.pairs:
             if _PLACEHOLDER.match(pair.value or ""):
                 warnings.append(
@@ -106,30 +110,9 @@ def _check_monitor_interval(identifier: str, operations: Operations) -> list[str
     return [f"the monitor of '{identifier}' has no interval, so failures go unnoticed: add interval=10s"]
 
 
-def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
-    """Warn about meta attributes that look like misspelt standard ones.
-
-    Other unknown names may be meant for an agent or tool, and get no warning.
-    """
-    warnings = []
-    for pair in content.pairs:
-        close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
-        if close and pair.name.replace("_", "-") not in known:
-            warnings.append(f"the cluster does not know the meta attribute '{pair.name}' of '{identifier}'; "
-                        f"did you mean '{close[0]}'?")  # fmt: skip
-    return warnings
-
-
-def _unknown_names(kind: str, thing: Properties) -> list[str]:
-    """Warn about resource or operation defaults that look like misspelt standard options.
-
-    Other unknown names may be meant for custom tools, and get no warning.
-    """
-    settings = {"rsc_defaults": RESOURCE_META, "op_defaults": OPERATION_ATTRIBUTES}.get(thing.keyword, ())
-    known = [setting.name for setting in settings]
-    warnings = []
-    for pair in thing.content.pairs:
-        close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
-        if close and pair.name.replace("_", "-") not in known:
-            warnings.append(f"the cluster does not know the {kind} '{pair.name}'; did you mean '{close[0]}'?")
-    return warnings
+def _misspelt_settings(keyword: str, content: AttributeSet) -> list[str]:
+    return [
+        f"the cluster ignores '{pair.name}'; did you mean '{meant}'?"
+        for pair in content.pairs
+        if (meant := intended_name(pair.name, _SETTING_NAMES.get(keyword, frozenset())))
+    ]

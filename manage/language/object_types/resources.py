@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from cib.catalogue.operation_attributes import OPERATION_BY_NAME
 from cib.tree.xml import Element, add_element, children, new_element
+from ipc.tolerated_failures import TOLERATED_FAILURES
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.language.agent_names import agent_text, find_agent
 from manage.language.constraint_parsing import ROLES, TransformError, canonical_role
@@ -36,8 +38,7 @@ from manage.language.syntax_tree_helpers import (
 from manage.language.xml_building import Context, present, resolve
 from manage.language.xml_reading import NotExpressible, check_role, only
 
-OPERATION_ATTRIBUTES = ("interval", "timeout", "description", "start-delay", "interval-origin", "enabled",
-                        "record-pending", "role", "requires", "on-fail", "id", "name")  # fmt: skip
+OPERATION_ATTRIBUTES = frozenset({*OPERATION_BY_NAME, "description", "requires", "id", "name"} - {TOLERATED_FAILURES})
 """The names after `op NAME` that become XML attributes. All other names become operation parameters."""
 
 
