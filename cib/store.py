@@ -1,10 +1,10 @@
-"""Stores the CIB on disk. No other module writes these files while a node runs.
+"""Stores the CIB on disk. No other module writes the CIB while a node runs.
 
-- `cib.xml`: the configuration in Pacemaker's format. It may be edited while the cluster is stopped.
+- `cib.xml`: the configuration in Pacemaker's format. A manual edit is loaded only if it was made on a stopped node.
 - `cib.history`: the record of its version history.
 - `commit-mark.json`: the newest version that was committed while a voter was absent.
 - `cib-N.raw`: archived versions. The newest has the same content as cib.xml.
-- `kept-N.xml`, `kept-N.json`: conflicting copies, and the reason for each.
+- `kept-N.*`: conflicting copies, and edits made on a running node (see `cib.disk.conflicting_copies`).
 - `cib.journal`: acknowledged changes that the other files do not have yet (see `cib.disk.journal`).
 
 A write stores the archive, then the record (with the new and the previous version), then cib.xml. Each step is durable
@@ -16,15 +16,15 @@ from __future__ import annotations
 import errno
 import os
 import re
-import shlex
-import time
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 
 import msgspec
 
 from cib.disk.archived_versions import ARCHIVE
+from cib.disk.conflicting_copies import ConflictingCopies, KeptCib, find_base
 from cib.disk.file_operations import Files
 from cib.disk.journal import JOURNAL, Journal, JournalEntry
 from cib.disk.secret_redaction import secret_pairs
@@ -32,11 +32,14 @@ from cib.disk.startup_recovery import (
     DivergentDocument,
     DocumentOrigin,
     Start,
+    StoreRecord,
     UnstoredVersion,
     UnusableError,
     choose_startup_document,
     decode_record,
     encode_record,
+    is_last_written,
+    newest_good,
     pending_journal_base,
 )
 from cib.document import Document, pretty_printed
@@ -55,24 +58,9 @@ RECORD = "cib.history"
 COMMIT_MARK = "commit-mark.json"
 ARCHIVES_MAX = 100
 """The number of archived versions to keep, as in Pacemaker."""
-CONFLICTING_COPIES_MAX = 50
-"""The number of conflicting copies to keep. The oldest are deleted first."""
 
 _NO_FILE = (0, 0, 0)
 """An identity that no file has, so that any cib.xml found later counts as an external edit."""
-_KEPT = re.compile(r"kept-(\d+)\.json$")
-
-
-class KeptCib(msgspec.Struct, frozen=True):
-    """Metadata of a CIB that conflicted with the cluster's CIB and was saved for the administrator to review."""
-
-    name: str
-    """File name in the store's directory."""
-    version: str
-    digest: str
-    reason: str
-    kept_at: int
-    """The Unix time when the copy was saved."""
 
 
 class Store:
@@ -89,6 +77,17 @@ class Store:
         self._attempted = ""
         self._identity: tuple[int, int, int] | None = _NO_FILE
         """The last known identity of cib.xml. None disables the check for external edits."""
+        self._polled = self._identity
+        self._content = decision.document
+        """The text of the version `_current`."""
+        self._needs_rewrite = False
+        """Whether cib.xml may differ from `_content`."""
+        self._copies = ConflictingCopies(files)
+        self._edit_in_file: KeptCib | None = None
+        """The saved live edit that cib.xml still holds."""
+        self._edit_error = ""
+        self.pending_edits: list[KeptCib] = []
+        """The live edits that have been neither applied nor discarded."""
         self.document = document_at_start(decision.document, self._source)
         self.point = decision.point
         self.origin = decision.origin
@@ -106,8 +105,13 @@ class Store:
         self.notes: list[Note] = []
 
     @classmethod
-    def open(cls, directory: Path, validator: Validator, files: Files | None = None) -> Store:
-        """Load the CIB from a directory and recover from any crash. Raise `UnusableError` or `OSError` on failure."""
+    def open(
+        cls, directory: Path, validator: Validator, files: Files | None = None, *, was_running: bool = False
+    ) -> Store:
+        """Load the CIB from a directory and recover from any crash. Raise `UnusableError` or `OSError` on failure.
+
+        `was_running` means that only the controller restarts, so that any edit of cib.xml was made on a running node.
+        """
         used = files if files is not None else Files(directory)
         missing = _prepared(used)
         if missing:
@@ -130,6 +134,9 @@ class Store:
                 f"{text}. Start the Pacekeeper version that wrote the file, or delete the file and lose "
                 "the configuration changes in it"
             ) from None
+        has_live_edit = _is_live_edit(used, found, record, was_running=was_running)
+        if has_live_edit:
+            found = None  # Recover the last version from the archive or the journal.
         behind = pending_journal_base(record, found, entry.number) if entry is not None else None
         if entry is not None and behind is not None:
             # Continue as if the controller had finished writing the files.
@@ -140,9 +147,13 @@ class Store:
             found, sidecar, archives.newest_first, validator, empty_document, str(directory / DOCUMENT)
         )
         store = cls(directory, used, decision)
-        for text in decision.warnings:
+        for text in () if has_live_edit else decision.warnings:
             store._log("warning", "cib.start", text)
         store._journal = journal
+        with suppress(OSError):
+            store.pending_edits = list(filter(store._copies.is_pending, store._copies.newest_first()))
+        if has_live_edit and not store._save_edit_at_startup():
+            return store
         if entry is None or behind is None or store._replay_journal(entry, behind):
             store._store_startup_document(decision)
         if store.is_kept and store.moved:
@@ -192,9 +203,10 @@ class Store:
                 # before anything is acknowledged or based on them.
                 self._files.sync()
             if decision.aside is not None:
-                self._save_conflicting_copy(decision.aside)
+                self._copies.save(decision.aside)
             if decision.origin in (DocumentOrigin.EDITED, DocumentOrigin.ARCHIVE):
-                self._archive(decision.document)
+                if self._edit_in_file is None:
+                    self._archive(decision.document)
                 self._replace(DOCUMENT, decision.document)
                 identity = self._files.identity(DOCUMENT)
                 self._files.sync()
@@ -207,7 +219,7 @@ class Store:
         self._contained = self._journal.number
         if decision.origin is not DocumentOrigin.EMPTY:
             self._current = decision.point
-            self._identity = identity
+            self._file_replaced(identity, decision.document)
             self.is_kept = True
 
     def _log_write_failure(self, error: OSError) -> None:
@@ -216,7 +228,7 @@ class Store:
             f"{self._source} cannot be written, so the CIB is held only in memory: {reason}. {UNWRITABLE_STATE_WARNING}"
         )
         self._log("error", "cib.disk.failed", text)
-        self._identity = None
+        self._identity, self._needs_rewrite = None, True
 
     def _log(self, level: Level, event: str, text: str, **fields: str) -> None:
         self.notes.append(Note(level, event, text, {"file": self._source, **fields}))
@@ -251,7 +263,7 @@ class Store:
                 self._replace(COMMIT_MARK, msgspec.json.encode(effect.mark) + b"\n")
                 self._files.sync()
             return None
-        self._save_conflicting_copy(
+        self._copies.save(
             DivergentDocument(effect.document, effect.reason, str(effect.point.version)), effect.point.digest
         )
         return None
@@ -268,17 +280,8 @@ class Store:
 
         Raise `CibError` on a disk error.
         """
-        found: list[KeptCib] = []
-        for data in self._descriptions():
-            try:
-                found.append(from_json(data or b"", KeptCib))
-            except msgspec.MsgspecError:
-                continue
-        return tuple(found)
-
-    def _descriptions(self) -> list[bytes | None]:
         try:
-            return [self._files.read(f"kept-{number}.json") for number in reversed(_numbers(self._files, _KEPT))]
+            return tuple(self._copies.newest_first())
         except OSError as error:
             raise CibError(f"cannot read the conflicting copies of the CIB: {reason_of(error)}") from error
 
@@ -335,23 +338,30 @@ class Store:
 
     def _is_same_document(self, point: HistoryPoint) -> bool:
         current = self._current
-        return current is not None and current.digest == point.digest and self._identity is not None
+        return current is not None and current.digest == point.digest and not self._needs_rewrite
 
     def _write(self, document: bytes, point: HistoryPoint) -> None:
         self._archive(document)
         self._replace(RECORD, self._record(point, self._current))
         self._files.sync()
         self._attempted = point.digest
-        self._files.write(f"{DOCUMENT}.new", document)
-        identity = self._files.identity(f"{DOCUMENT}.new")  # After the rename, it could be edited at any time.
-        self._save_external_edit()  # A user may have saved an edit during the writes above.
-        self._files.rename(f"{DOCUMENT}.new", DOCUMENT)
-        self._files.sync()
-        self._identity = identity
+        self._write_document(document)
         self._written(point)
         before, self.moved = self.moved, secret_pairs(document)
         if not self.moved <= before:
             self._drop_journal()
+
+    def _write_document(self, document: bytes) -> None:
+        self._files.write(f"{DOCUMENT}.new", document)
+        identity = self._files.identity(f"{DOCUMENT}.new")  # After the rename, it could be edited at any time.
+        self._save_external_edit()  # A user may have saved an edit during the preceding writes.
+        self._files.rename(f"{DOCUMENT}.new", DOCUMENT)
+        self._edit_in_file = None  # Even if the sync fails, the new file does not mean that the user undid the edit.
+        self._files.sync()
+        self._file_replaced(identity, document)
+
+    def _file_replaced(self, identity: tuple[int, int, int] | None, content: bytes) -> None:
+        self._identity, self._content, self._needs_rewrite, self._edit_in_file = identity, content, False, None
 
     def _drop_journal(self) -> None:
         """Delete the CIB journal file.
@@ -371,7 +381,7 @@ class Store:
         return encode_record(point, before, self._journal.number, self._contained)
 
     def _archive(self, document: bytes) -> None:
-        archives = _numbers(self._files, ARCHIVE)
+        archives = self._files.numbers(ARCHIVE)
         self._files.write(f"cib-{archives[-1] + 1 if archives else 0}.raw", document)
         for number in archives[: max(0, len(archives) + 1 - ARCHIVES_MAX)]:
             self._files.remove(f"cib-{number}.raw")
@@ -382,27 +392,74 @@ class Store:
 
     # External edits
 
+    @property
+    def holds_edit(self) -> bool:
+        """Whether cib.xml holds a live edit instead of the cluster's configuration."""
+        return self._edit_in_file is not None
+
+    def poll_edits(self) -> None:
+        """Call `check_edits`, unless cib.xml has changed since the last poll and may still be incomplete."""
+        with suppress(OSError):
+            before, self._polled = self._polled, self._files.identity(DOCUMENT)
+            if before == self._polled:
+                self.check_edits()
+
+    def check_edits(self, *, is_closing: bool = False) -> None:
+        """Save a new live edit, and update `pending_edits`.
+
+        A pending edit stays in cib.xml until the next write, so that the user can continue to work on it. When the
+        store closes, the file is restored, because an edit on the stopped node would otherwise include the live edit.
+        """
+        if self._current is None:
+            return
+        try:
+            self._save_external_edit()
+            self.pending_edits = list(filter(self._copies.is_pending, self.pending_edits))
+            if self.holds_edit and (is_closing or self._edit_in_file not in self.pending_edits):
+                self._write_document(self._content)
+            self._edit_error = ""
+        except OSError as error:
+            if self._edit_error != (reason := reason_of(error)):
+                self._edit_error = reason
+                self._log("error", "cib.aside.failed", f"cannot check {self._source} for edits or save them: {reason}")
+
+    def _save_edit_at_startup(self) -> bool:
+        """Save the live edit in cib.xml, and return whether the file may be overwritten."""
+        try:
+            self._save_external_edit()
+        except OSError as error:
+            self._log_write_failure(error)
+            self._identity = _NO_FILE
+            return False
+        return True
+
     def _save_external_edit(self) -> None:
-        """Save cib.xml as a conflicting copy if it was edited while the cluster is running."""
-        if self._identity is None or self._files.identity(DOCUMENT) == self._identity:
+        """Save cib.xml if it was edited. After a failure, this is retried before cib.xml is overwritten."""
+        if self._identity is None or (identity := self._files.identity(DOCUMENT) or _NO_FILE) == self._identity:
             return
-        found = self._files.read(DOCUMENT)
-        if found is None or self._is_own(found):
-            self._identity = None
-            return
-        # If saving fails, it is retried before cib.xml is overwritten.
-        name = self._save_conflicting_copy(
-            DivergentDocument(found, "cib.xml was changed while the cluster was running")
-        )
-        # The file is no longer the one that the store wrote, so it must be rewritten.
-        self._identity = None
-        kept = self._files.directory / name
+        self._needs_rewrite = True
+        if (found := self._files.read(DOCUMENT)) is not None:  # Some editors remove the file while they save it.
+            earlier = self._edit_in_file
+            edit = self._edit_in_file = None if self._is_own(found) else self._save_edit(found, identity[2])
+            # An edit of another version comes from another editor, and does not include the earlier edit.
+            if earlier is not None and earlier != edit and (edit is None or edit.version == earlier.version):
+                self._copies.withdraw(earlier)
+        self._identity = identity
+
+    def _save_edit(self, content: bytes, modified_ns: int) -> KeptCib:
+        if (known := self._copies.find_edit(content, modified_ns)) is not None:
+            return known
+        if self._current is not None and not self._files.numbers(ARCHIVE):
+            self._archive(self._content)  # An imported CIB has no other copy for the next start.
+        versions = chain([self._content], (each for _, each in _Archives(self._files).newest_first()))
+        edit = self._copies.save_edit(content, modified_ns, find_base(content, versions) or self._content)
+        self.pending_edits = [*(each for each in self.pending_edits if each.name != edit.name), edit]
         text = (
-            f"{self._source} was changed while the cluster is running. The edit was not applied and is "
-            f"saved as {kept}. To apply it, run `crm configure load replace {shlex.quote(str(kept))}` or `cibadmin "
-            f"--replace --xml-file {shlex.quote(str(kept))}`"
+            f"{self._source} was changed while the cluster is running. The edit was not applied and is saved as "
+            f"{self._files.directory / edit.name}. To review and apply it, run 'crm cib apply-edit' on this node"
         )
-        self._log("warning", "cib.edited.running", text, kept=name)
+        self._log("warning", "cib.edited.running", text, kept=edit.name)
+        return edit
 
     def _is_own(self, content: bytes) -> bool:
         """Return whether `content` is the version that this store last wrote or attempted to write."""
@@ -410,18 +467,16 @@ class Store:
         last = self._current.digest if self._current is not None else ""
         return digest != "" and digest in (last, self._attempted)
 
-    def _save_conflicting_copy(self, aside: DivergentDocument, digest: str = "") -> str:
-        numbers = _numbers(self._files, _KEPT)
-        number = numbers[-1] + 1 if numbers else 1
-        name = f"kept-{number}.xml"
-        about = KeptCib(name, aside.version, digest, aside.reason, int(time.time()))
-        self._files.write(name, aside.content)
-        self._files.write(f"kept-{number}.json", msgspec.json.encode(about) + b"\n")
-        self._files.sync()
-        for old in numbers[: max(0, len(numbers) + 1 - CONFLICTING_COPIES_MAX)]:
-            self._files.remove(f"kept-{old}.xml")
-            self._files.remove(f"kept-{old}.json")
-        return name
+
+def _is_live_edit(files: Files, found: bytes | None, record: StoreRecord | None, *, was_running: bool) -> bool:
+    """Return whether the cib.xml found at startup was edited on a running node, and an archive can replace it."""
+    if found is None or record is None:
+        return False
+    is_live = was_running and not is_last_written(found, record)
+    with suppress(OSError):  # Unreadable copies must not prevent a start.
+        modified_ns = (files.identity(DOCUMENT) or _NO_FILE)[2]
+        is_live = is_live or ConflictingCopies(files).find_edit(found, modified_ns) is not None
+    return is_live and newest_good(record, _Archives(files).newest_first) is not None
 
 
 def reason_of(error: OSError) -> str:
@@ -461,7 +516,7 @@ class _Archives:
     def newest_first(self) -> Iterator[tuple[str, bytes]]:
         if self.newest:
             yield JOURNAL, self.newest
-        for number in reversed(_numbers(self._files, ARCHIVE)):
+        for number in reversed(self._files.numbers(ARCHIVE)):
             content = self._files.read(f"cib-{number}.raw")
             if content is not None:
                 yield f"cib-{number}.raw", content
@@ -478,10 +533,6 @@ def document_at_start(content: bytes, source: str) -> Document:
         document.set_attribute(document.root, name, str(number))
     document.clear_journal()
     return document
-
-
-def _numbers(files: Files, pattern: re.Pattern[str]) -> list[int]:
-    return sorted(int(match.group(1)) for name in files.names() if (match := pattern.match(name)))
 
 
 def _digest(content: bytes) -> str:

@@ -213,6 +213,11 @@ class Controller:
         """Whether the local CIB enables watchdog fencing, in which lost nodes are assumed to reset themselves."""
         return self.fencing and self._member.cib.options().watchdog_timeout_ms != 0
 
+    @property
+    def pending_edits(self) -> dict[str, str]:
+        """The number of pending edits of cib.xml, for each member that has reported any."""
+        return self._member.follower.private.values_named(status_warnings.PENDING_EDITS)
+
     def keepalive(self) -> StillHere:
         """Return the periodic message to the heartbeat daemon."""
         cib, membership = self._member.cib, self._member.membership
@@ -263,7 +268,7 @@ class Controller:
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
         waiting_for = draining_nodes.drain_notices(membership.draining, fencing=options.stonith_enabled)
         waiting_for += status_warnings.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
-        return dict.fromkeys(waiting_for, OTHER) | status_warnings.cluster_notices(
+        notices = dict.fromkeys(waiting_for, OTHER) | status_warnings.cluster_notices(
             options,
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),
@@ -272,6 +277,7 @@ class Controller:
             dc.coordinator.join.waiting() if dc is not None else self._member.election.waits_for,
             dc.coordinator.advice if dc is not None else {},
         )
+        return notices | status_warnings.edit_notices(edits) if (edits := self.pending_edits) else notices
 
     def _all_support(self, ability: str) -> bool:
         return ability in self._shared_abilities()

@@ -557,6 +557,8 @@ class Divergence(msgspec.Struct, frozen=True):
     kept_at: int
     is_empty: bool = False
     """Whether it holds only what a DC writes by itself, so that no change was lost."""
+    edit: str = ""
+    """For an edit of cib.xml on a running node: `pending`, or `closed` once it is applied or discarded."""
 
 
 class Divergences(msgspec.Struct, frozen=True, tag=True):

@@ -94,12 +94,12 @@ def update_mirror(root: Path, store: Path) -> None:
             os.symlink(store / name, name, dir_fd=there)
 
 
-def open_store(root: Path, directory: Path, validator: Validator) -> Store:
+def open_store(root: Path, directory: Path, validator: Validator, *, was_running: bool = False) -> Store:
     """Open the CIB store, importing any configuration that was restored into Pacemaker's directory.
 
     Raise the same exceptions as `Store.open`.
     """
-    store, source = Store.open(directory, validator), str(DIRECTORY / DOCUMENT)
+    store, source = Store.open(directory, validator, was_running=was_running), str(DIRECTORY / DOCUMENT)
     try:
         document = _restored(root, source, validator)
         if document is None:

@@ -5,9 +5,14 @@ Released tools recognise notices by the phrases "no quorum" and "Fencing is off"
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from cib.configuration import ClusterOptions
 from heartbeat.messages import ClusterSettings, Quorum
-from ipc.status_notices import Notices, Topic
+from ipc.status_notices import CIB_EDIT, Notices, Topic
+
+PENDING_EDITS = "#cib-xml-edits"
+"""The private attribute with the number of a node's pending edits of cib.xml."""
 
 
 def cluster_notices(
@@ -70,6 +75,12 @@ def cluster_notices(
             "to change it anyway.",
         )
     return notices
+
+
+def edit_notices(nodes: Iterable[str]) -> Notices:
+    """Return a notice for each node that has a pending edit of cib.xml."""
+    text = "cib.xml was edited on {0}, but the edit is not applied. To review it, run 'crm cib apply-edit' on {0}."
+    return {text.format(node): Topic(CIB_EDIT, (node,)) for node in sorted(nodes)}
 
 
 def failed_stops(nodes: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:

@@ -74,6 +74,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     if place.is_machine:
         _keep_name(place, log)
     try:
+        directories.cib_loaded.unlink(missing_ok=True)
         if start_state(os.environ):
             directories.start_state_pending.touch()
         daemon: BaseDaemon[Any, Any]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 from pathlib import Path
 
@@ -37,6 +38,10 @@ class Files:
             return sorted(entry.name for entry in self.directory.iterdir() if entry.is_file())
         except FileNotFoundError:
             return []
+
+    def numbers(self, pattern: re.Pattern[str]) -> list[int]:
+        """Return the sorted numbers that the first group of `pattern` matches in the file names."""
+        return sorted(int(match[1]) for name in self.names() if (match := pattern.match(name)))
 
     def identity(self, name: str) -> tuple[int, int, int] | None:
         """Return a file's inode, size and modification time for change detection, or None if it is missing."""

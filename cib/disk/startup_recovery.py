@@ -189,6 +189,13 @@ def point_of(record: StoreRecord, digest: str) -> HistoryPoint | None:
     return None
 
 
+def is_last_written(found: bytes, record: StoreRecord) -> bool:
+    """Return whether cib.xml holds a version that a complete or interrupted write can have left there."""
+    digest = _digest_of(found)
+    known, oldest = point_of(record, digest), record.before or record.point
+    return digest == record.point.digest or (known is not None and known.version >= oldest.version)
+
+
 def _if_written_by_store(found: bytes, record: StoreRecord | None, source: str) -> Start | None:
     try:
         document = Document.from_bytes(found, source)
@@ -248,7 +255,7 @@ def _edited(document: Document, record: StoreRecord, archives: Archives, source:
             f"version on this node is {newest.version.configuration}"
         )
         aside = DivergentDocument(document.to_bytes(), reason, str(claimed.configuration))
-        good = _newest_good(record, archives)
+        good = newest_good(record, archives)
         if good is None:
             raise UnusableError(f"{reason}, but no archived copy of that version remains")
         return Start(
@@ -275,7 +282,7 @@ def _fall_back_to_archive(
     archives: Archives,
     source: str,
 ) -> Start:
-    good = _newest_good(record, archives) if record is not None else None
+    good = newest_good(record, archives) if record is not None else None
     details = error.details or (error.text,)
     if good is None:
         raise UnusableError(f"{source} cannot be used: {error.text}", details)
@@ -293,7 +300,7 @@ def _without_document(
     empty: Callable[[], Document],
     source: str,
 ) -> Start:
-    good = _newest_good(record, archives) if record is not None else None
+    good = newest_good(record, archives) if record is not None else None
     if good is not None:
         text = f"{source} is missing, so the archived version {good[1].version.configuration} is used"
         return Start(good[0], good[1], DocumentOrigin.ARCHIVE, warnings=(text,))
@@ -302,7 +309,7 @@ def _without_document(
     return Start(document.to_bytes(), point, DocumentOrigin.EMPTY)
 
 
-def _newest_good(record: StoreRecord | None, archives: Archives) -> tuple[bytes, HistoryPoint] | None:
+def newest_good(record: StoreRecord | None, archives: Archives) -> tuple[bytes, HistoryPoint] | None:
     """Return the newest archived document that cib.history lists, with its history."""
     if record is None:
         return None

@@ -13,12 +13,13 @@ from hashlib import sha256
 from pathlib import Path
 
 from cib.disk.archived_versions import ARCHIVE
+from cib.disk.conflicting_copies import KeptCib
 from cib.disk.journal import JOURNAL
 from cib.disk.secret_redaction import Pair, redact_secrets
 from cib.document import Document
 from cib.errors import CibError
 from cib.replica import StoreEffect, StoreEvent
-from cib.store import KeptCib, Store
+from cib.store import Store
 from cib.typed_views.empty_cib import is_unconfigured
 from crmd import pacemaker_cib_mirror
 from crmd.daemon.worker_thread import WorkerThread
@@ -107,7 +108,18 @@ class Persistence:
             self._thread.put(lambda: None, self._disk_responded, self._broken)
         raise CibError(f"cannot list the conflicting copies of the CIB: {self._directory} is not responding")
 
+    async def poll_edits(self) -> int:
+        """Check cib.xml for a manual edit, and return the number of pending edits."""
+        return await self._thread.do(self._poll_edits)
+
+    def _poll_edits(self) -> int:
+        self._store.poll_edits()
+        self._log_notes()
+        return len(self._store.pending_edits)
+
     def _list_divergences(self) -> tuple[Divergence, ...]:
+        self._store.check_edits()  # The client may have saved cib.xml since the last poll.
+        self._log_notes()
         return tuple(map(self._as_divergence, self._store.divergences()))
 
     def _disk_responded(self, _result: None) -> None:
@@ -120,7 +132,7 @@ class Persistence:
             if timer is not None:
                 timer.cancel()
         try:
-            is_whole = await self._thread.do(self._catch_up)
+            is_whole = await self._thread.do(self._finish)
         except Exception as error:
             self._broken(error)
             return
@@ -138,6 +150,12 @@ class Persistence:
         self._log_notes()
         return event
 
+    def _finish(self) -> bool:
+        if is_whole := self._catch_up():
+            self._store.check_edits(is_closing=True)
+            self._log_notes()
+        return is_whole
+
     def _catch_up(self) -> bool:
         done = self._store.catch_up()
         self._log_notes()
@@ -149,7 +167,7 @@ class Persistence:
             self._thread.put(self._export, lambda _: None, self._broken)
 
     def _export(self) -> None:
-        if self._machine is None:
+        if self._machine is None or self._store.holds_edit:
             return
         try:
             pacemaker_cib_mirror.update_mirror(self._machine, self._directory)
@@ -238,7 +256,13 @@ class Persistence:
         admin_epoch, epoch, num_updates = (*numbers, 0, 0, 0)[:3]
         path = str(self._directory / kept.name)
         return Divergence(
-            path, (admin_epoch, epoch, num_updates), kept.digest, kept.reason, kept.kept_at, self._is_empty(kept)
+            path,
+            (admin_epoch, epoch, num_updates),
+            kept.digest,
+            kept.reason,
+            kept.kept_at,
+            self._is_empty(kept),
+            edit="pending" if kept in self._store.pending_edits else "closed" if kept.edited_file else "",
         )
 
     def _is_empty(self, kept: KeptCib) -> bool:

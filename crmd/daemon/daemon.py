@@ -14,6 +14,7 @@ import traceback
 import uuid
 from collections.abc import AsyncIterator, Coroutine
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass
 from io import FileIO
 from pathlib import Path
@@ -43,6 +44,7 @@ from crmd.daemon.daily_fencing_check import CHECK_CLIENT, DailyFencingCheck
 from crmd.daemon.drill_rollback import UNDO_CLIENT, DrillUndo
 from crmd.daemon.event_loop import EventPump, boottime_ms
 from crmd.daemon.health_monitor import HealthMonitor
+from crmd.daemon.live_edit_monitor import EDITS_CLIENT, monitor_live_edits
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
 from crmd.daemon.node_tasks import NodeTasks
 from crmd.daemon.reconnecting_client import ReconnectingClient
@@ -273,6 +275,7 @@ class ControllerDaemon:
             self._task(self._authority.run()),
             self._task(self._incidents.run()),
             self._task(self._secrets.run()),
+            self._task(monitor_live_edits(self._node, self._persistence, self._core, self._pump.post)),
             self._task(self._report_liveness()),
             *([self._task(self._corosync_conf.run())] if self._corosync_conf is not None else ()),
         ]
@@ -395,7 +398,7 @@ class ControllerDaemon:
                     self._drill_undo.on_reply(reply)
                 elif client == SECRETS_CLIENT:
                     self._secrets.on_reply(reply)
-                else:
+                elif client != EDITS_CLIENT:
                     self._api.answer(client, reply)
             case StateChanged(state):
                 self._api.state_changed(state)
@@ -624,7 +627,13 @@ def _system_root(directories: NodeDirectories) -> Path | None:
 def _open_store(directories: NodeDirectories) -> Store:
     """Read the CIB. Raises CibError, OSError."""
     machine = _system_root(directories)
-    store = open_store(machine, directories.cib, validate) if machine else Store.open(directories.cib, validate)
+    was_running = directories.cib_loaded.exists()
+    if machine:
+        store = open_store(machine, directories.cib, validate, was_running=was_running)
+    else:
+        store = Store.open(directories.cib, validate, was_running=was_running)
+    with suppress(OSError):  # A full /run must not prevent the start.
+        directories.cib_loaded.touch(0o600)
     validate(store.document)  # Load the schema now, so that it does not delay the first change.
     return store
 

@@ -74,6 +74,10 @@ class PrivateAttributes:
         """Return a node's private attributes by name."""
         return dict(self._sets[node].values) if node in self._sets else {}
 
+    def values_named(self, name: str) -> dict[str, str]:
+        """Return the values of one private attribute by node."""
+        return {node: value for node, each in self._sets.items() for key, value in each.values if key == name}
+
     def has_counted(self, node: str, request: tuple[str, int]) -> bool:
         """Return whether a request to increment a private attribute was already applied.
 

@@ -74,6 +74,11 @@ class NodeDirectories:
         return self.run / "start-state-pending"
 
     @property
+    def cib_loaded(self) -> Path:
+        """The file that exists if a controller has loaded cib.xml since the node's start."""
+        return self.run / "cib-loaded"
+
+    @property
     def remote(self) -> Path:
         """The directory with the certificates and users of clients on other machines."""
         return self.config / "remote"

@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterator, Sequence
 
 from cib.values.validation_reports import Report
-from ipc.status_notices import Topic
+from ipc.status_notices import CIB_EDIT, Topic
+from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, Finding
 from manage.status.model import ClusterStatus
 from manage.status.stopped_resources import StoppedResources
@@ -40,8 +41,17 @@ def about_notices(
         topic = topic_of(status, text)
         if not codes.isdisjoint(_COVERED_BY.get(topic.code, ())):
             continue
-        if not any(name in covered.get(topic.code, ()) for name in topic.subjects):
+        if topic.code == CIB_EDIT:
+            yield from map(about_pending_edit, topic.subjects)
+        elif not any(name in covered.get(topic.code, ()) for name in topic.subjects):
             yield Finding.of(RISK, f"notices.{topic.code}", text, facts={"id": ",".join(topic.subjects)})
+
+
+def about_pending_edit(node: str = "") -> Finding:
+    """Return the finding for an edit of cib.xml on a running node, by default the local one."""
+    summary = f"cib.xml was edited on {node or 'this node'}, but the edit is not applied"
+    advice = advise("Review the edit", "crm cib apply-edit", on=node)
+    return Finding.of(RISK, "configuration.edited", summary, remedy=advice, node=node)
 
 
 def topic_of(status: ClusterStatus, text: str) -> Topic:

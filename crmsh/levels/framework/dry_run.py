@@ -23,6 +23,7 @@ else:
 _ON_MACHINES = {
     "": "console",
     "alert": "test",
+    "cib": "discard-edit",
     "cluster": "add address adopt copy disable enable engine geo_init geo_init_arbitrator geo_join leave remove "
     "restart run start stop",
     "configure": "rsctest",

@@ -101,6 +101,10 @@ def test_editing_the_xml_of_a_running_and_a_stopped_cluster(site: Site) -> None:
     paste(site, block("cib-xml.md", "Apply the file"))
     site.wait_running("example")
 
+    site.do(f"until grep -q example {CIB}; do sleep 0.2; done; sed -i '/example-monitor/s/20s/25s/' {CIB}")
+    site.do(block("cib-xml.md", "review and apply the edit"))
+    site.says("crm configure show example", "timeout=25s")
+
     for node in ("node2", "node1"):
         site.do(block("cib-xml.md", "First stop the cluster software"), node)
     site.do(f"""sed -i 's/admin_epoch="0"/admin_epoch="1"/; s/id="example"/id="edited"/' {CIB}""")

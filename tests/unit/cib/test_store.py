@@ -7,13 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from cib.disk.conflicting_copies import CONFLICTING_COPIES_MAX
 from cib.disk.startup_recovery import DocumentOrigin, UnusableError
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
 from cib.replication.version_history import HistoryPoint, Stamp, confirm, extend
-from cib.store import CONFLICTING_COPIES_MAX, DOCUMENT, RECORD, Store, reason_of
+from cib.store import DOCUMENT, RECORD, Store, reason_of
 from cib.typed_views.empty_cib import empty_document
 from cib.values.validation_reports import Report
 from tests.unit.cib.recorded_files import RecordedFiles, remains
@@ -287,8 +288,7 @@ def test_edit_while_running_is_set_aside_and_reported() -> None:
     edited(files, b'description="a"', b'description="by hand"')
     store.perform(writer.change("b"))
     [note] = store.take_notes()
-    assert "crm configure load replace" in note.text
-    assert "cibadmin --replace" in note.text
+    assert "crm cib apply-edit" in note.text
     assert b"by hand" in (store.read_kept(store.divergences()[0].name) or b"")
     assert b'description="b"' in files.content[DOCUMENT]
 

@@ -20,7 +20,7 @@ LEAVES_CIB_UNCHANGED = {
     *names("", "cl_status corosync-cfgtool corosync-cmapctl corosync-cpgtool corosync-quorumtool crm_diff crm_error"),
     *names("", "crm_mon crm_report crm_rule crm_simulate crm_verify crmadmin iso8601 pacemakerd"),
     *names("alert", "test"),
-    *names("cib", "new use list delete reset diff divergences archives import"),
+    *names("cib", "new use list delete reset diff divergences archives import discard-edit"),
     *names("cibstatus", "load save origin show quorum node ticket op run simulate"),
     *names("cluster", "info enable disable backup check health run copy diff status wait_for_startup"),
     *names("cluster remote", "show"),
@@ -48,6 +48,7 @@ NOT_SWEPT = {
         *names("resource", "trace untrace"),
         *names("script", "run json"),
         "assist template",
+        "cib apply-edit",
         "template apply",
     },
     "It replaces the configuration by a saved one, as the step restore does.": {

@@ -1,0 +1,35 @@
+"""`crm cib apply-edit` and `discard-edit`, for a cib.xml that was edited on a running node."""
+
+from __future__ import annotations
+
+from cib.errors import CibError
+from crmsh.levels.configuration.configure_commit import commit_prepared
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from manage.configuration.live_edits import omitted_attributes, pending_edit
+
+
+def apply_edit(session: ShellSession, arguments: list[str]) -> None:
+    """Validate and review an edit, and commit only its difference."""
+    edit = pending_edit(session.backend, *arguments)
+    try:
+        change = edit.change()
+    except CibError as error:
+        raise CommandError(error.text, error.details, error.rc) from error
+    for name in omitted_attributes(change):
+        session.warning(f"the attribute {name} of the cib element is not applied: set it with 'cibadmin --modify'")
+    if not change.changed:
+        session.info("the file equals an earlier version: to roll back, use 'crm configure checkpoints'")
+    try:
+        commit_prepared(session, change, "Apply this edit of cib.xml?")
+    except CommandError as error:
+        error.details = (*error.details, *edit.new_errors(), f"The edit is still pending in {edit.source}.")
+        raise
+    if not session.dry_run:
+        edit.close(session.backend)
+
+
+def discard_edit(session: ShellSession, arguments: list[str]) -> None:
+    """Remove an edit from cib.xml and from the cluster status."""
+    edit = pending_edit(session.backend, *arguments)
+    edit.close(session.backend)
+    session.info(f"discarded the edit of cib.xml; a copy remains in {edit.path}")
