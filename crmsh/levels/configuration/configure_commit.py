@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.checking.ineffective_settings import check_ineffective_settings
 from cib.values.validation_reports import Report
 from crmsh.levels.framework.command_framework import Cancelled, CommandError, ShellSession
 from crmsh.levels.framework.command_progress import reporting_outcome
@@ -44,9 +45,11 @@ class Problems(Struct, frozen=True):
 
 
 def warn_about_parameters(session: ShellSession, line: str) -> None:
-    """Warn immediately about parameter problems in a primitive that was entered at the prompt."""
-    # Check only this primitive, because the user may paste hundreds of lines.
+    """Warn immediately about the parameters and settings of an object that was entered at the prompt."""
+    # Check only this object, because the user may paste hundreds of lines.
     element = session.copy.find(next((word.text.removeprefix("id=") for word in split_words(line)[1:2]), ""))
+    for report in () if element is None else check_ineffective_settings(element):
+        session.warning(report.text)
     if element is not None and element.tag == "primitive":
         for report in check_agent(session.copy, element, session.backend.client() if session.backend.live else None):
             session.warning(report.sentence())

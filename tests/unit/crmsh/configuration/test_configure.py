@@ -281,7 +281,7 @@ def test_misspelt_option_is_accepted_and_reported(cib: Path) -> None:
     assert "unknown cluster option 'stonith-enabld'; did you mean 'stonith-enabled'?" in ran.err
     assert ran.err.count("stonith-enabld'; did you mean") == 1
     assert "unknown cluster option 'my-own'\n" in ran.err
-    assert "does not know the meta attribute 'target-rol'; did you mean 'target-role'?" in ran.err
+    assert "the cluster ignores 'target-rol' in rsc_defaults; did you mean 'target-role'?" in ran.err
 
 
 def test_an_object_that_is_named_twice_is_removed_once(cib: Path) -> None:
