@@ -161,7 +161,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
 
 _WITHOUT_DOCUMENT = {
     "assist": "template weak-bond",
-    "cib": "commit delete import new reset use",
+    "cib": "apply-edit commit delete discard-edit import new reset use",
     "cibstatus": "load node op quorum save ticket",
     "cluster": "address adopt geo_init geo_init_arbitrator geo_join leave rename restore rotate-key wait_for_startup",
     "cluster remote": "certificate copy delete disable enable password role trust",

@@ -73,7 +73,9 @@ OPTIONS = (
 )
 CRMSH_VERSION = "5.0.0"
 """The crmsh release that this shell is compatible with. Scripts look for `crm X.Y.Z` in the version output."""
-_NON_SWITCHING_COMMANDS = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
+_NON_SWITCHING_COMMANDS = (
+    "apply-edit", "archives", "cibstatus", "commit", "delete", "diff", "discard-edit", "divergences", "help", "list",
+)  # fmt: skip
 """Commands of the `cib` level that never switch to another CIB."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
 _ONE_COMMAND = "--json needs one complete command on the command line, such as 'crm --json resource status'"

@@ -12,6 +12,7 @@ from crmd.client import ClientError
 from heartbeat.systemd_unit import UNIT, query_unit
 from host.health.assessment import about_divergences, all_findings, results_for_file
 from host.health.checks_on_nodes import NotPrivileged, run_live_checks
+from ipc.status_notices import CIB_EDIT
 from manage import controller_connection
 from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import leftovers
@@ -23,6 +24,7 @@ from manage.status.conditions import cluster_of
 from manage.status.controller_status import query_controller_status
 from manage.status.health_finding import Finding
 from manage.status.model import ClusterStatus
+from manage.status.notice_health_checks import about_pending_edit
 from manage.status.service_status import read_status_with_services
 from manage.status.stopped_resources import names_to_explain
 
@@ -79,7 +81,12 @@ def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[
     """
     if backend.live:
         with suppress(ClientError):
-            live = [*live, *about_divergences(backend.client().divergences(), int(time.time()))]
+            kept = backend.client().divergences()
+            live = [*live, *about_divergences((each for each in kept if not each.edit), int(time.time()))]
+            # The notice is missing without a DC, or if the DC runs an earlier release.
+            has_notice = any(topic.code == CIB_EDIT for topic in status.topics.values())
+            if not has_notice and any(each.edit == "pending" for each in kept):
+                live = [*live, about_pending_edit()]
     why = inactive_reasons_of(data, names_to_explain(status)) if status.is_known else {}
     document = Document.from_bytes(data, "the CIB")
     reports, moves = verify_cib(data), leftovers(read_copy(backend))

@@ -32,11 +32,12 @@ from manage.configuration.shadow_commit import Replacement, commit_shadow, plan_
 from manage.text_diff import configuration_differences
 
 if TYPE_CHECKING:
-    from crmsh.levels.configuration import change_review
+    from crmsh.levels.configuration import change_review, cib_edits
     from manage.effects import affected_services
 else:
     change_review = on_demand("crmsh.levels.configuration.change_review")
     affected_services = on_demand("manage.effects.affected_services")
+    cib_edits = on_demand("crmsh.levels.configuration.cib_edits")
 
 LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10
@@ -213,14 +214,16 @@ def divergences(session: ShellSession, arguments: list[str]) -> None:
         when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
         # A manually edited or corrupt file has no version.
         version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
-        lines.append(f"{each.path}: {version}saved {when}: {each.reason}")
+        lines.append(f"{each.path}: {version}saved {when}: {each.reason}{f' ({each.edit})' if each.edit else ''}")
     session.report(ConflictingCopies(kept), "\n".join(lines))
     if not kept:
         session.info("this node has no conflicting copies of the configuration; other nodes keep their own copies")
-        return
-    session.info(
-        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
-    )
+    if any(each.edit == "pending" for each in kept):
+        session.info("to review and apply a pending edit, run 'cib apply-edit'")
+    if not all(each.edit for each in kept):
+        session.info(
+            "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+        )
 
 
 def archives(session: ShellSession, arguments: list[str]) -> None:
@@ -270,6 +273,10 @@ LEVEL = Level(
         Command("commit", commit, "commit [NAME]", "apply a shadow CIB to the cluster", maximum=1,
                 arguments=("shadow",), example="commit trial"),
         Command("diff", diff, "diff", "compare the current shadow CIB with the live CIB", maximum=0),
+        Command("apply-edit", lambda *given: cib_edits.apply_edit(*given), "apply-edit [FILE]",
+                "review and apply an edit of this node's cib.xml", maximum=1, changes=True, example="apply-edit"),
+        Command("discard-edit", lambda *given: cib_edits.discard_edit(*given), "discard-edit [FILE]",
+                "discard an edit of this node's cib.xml", maximum=1, example="discard-edit kept-1.xml"),
         Command("divergences", divergences, "divergences", "list this node's conflicting copies of the configuration",
                 maximum=0),
         Command("archives", archives, "archives [COUNT]", "list this node's earlier configurations", maximum=1,
