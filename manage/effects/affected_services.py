@@ -40,9 +40,11 @@ def affected_services(change: WorkingCopy) -> list[AffectedService] | None:
     roots = configuration_in(change.base), change.root
     service_of = {object_id(each): object_id(outermost(each)) for root in roots for each in root.iter(*RESOURCES)}
     steps: dict[str, list[PlannedStep]] = {}
-    for step in effects.steps:
-        steps.setdefault(service_of.get(base_name(step.subject), step.subject), []).append(step)
     interruptions = set(effects.interruptions)
+    stopped = {step.subject for step in interruptions if step.action == "stop"}
+    for step in effects.steps:
+        if not (step.blocked and step.subject in stopped):  # a stopped resource's blocked start adds no information
+            steps.setdefault(service_of.get(base_name(step.subject), step.subject), []).append(step)
     found = (AffectedService(name, own, not interruptions.isdisjoint(own)) for name, own in steps.items())
     return sorted(found, key=lambda each: not each.is_interrupted)
 
