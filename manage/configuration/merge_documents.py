@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from itertools import pairwise
 
 from msgspec import Struct
 
@@ -71,10 +72,24 @@ def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[MergeCon
         put_object(document, key, there, made, new)
         mine.append(each)
     clashes += _revert_duplicates(document, mine)
-    arrange(document, keys_of(copy.root), only_complete=True)
+    arrange(document, _reordered(keys_of(configuration_in(copy.base)), keys_of(copy.root)), only_complete=True)
     if copy.cib.get("validate-with") != copy.base.get("validate-with"):
         document.set_attribute(document.root, "validate-with", copy.cib.get("validate-with", ""))
     return document, clashes
+
+
+def _reordered(before: list[Key], after: list[Key]) -> list[Key]:
+    """Return the keys of the sections whose order changed, other than by removing or appending objects.
+
+    All other sections keep their current order, which another writer may have changed.
+    """
+    places = {key: place for place, key in enumerate(before)}
+    sections = {
+        first[0]
+        for first, second in pairwise(after)
+        if first[0] == second[0] and places.get(first, len(before)) > places.get(second, len(before))
+    }
+    return [key for key in after if key[0] in sections]
 
 
 def _merge_moved_resources(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:

@@ -4,6 +4,7 @@ import pytest
 
 from cib.schema import validate
 from manage.configuration.conflict_resolution import conflicts_of, rebase
+from manage.configuration.object_sort_order import arrange, keys_of
 from manage.configuration.show import select, text_of
 from tests.unit.manage.test_merging import changed
 
@@ -36,3 +37,10 @@ def test_choices(yours, theirs, choices, expected):
     result = rebase(copy, current, lambda each: choices[f"{each.kind} {each.name}"])
     assert not list(validate(result.document))
     assert text_of(result, select(result, [])) == text_of(wanted, select(wanted, []))
+
+
+def test_an_edit_keeps_the_other_writers_order_of_resources():
+    edited, reordered = changed("set a.fake 2"), changed()
+    arrange(reordered.document, reversed(keys_of(reordered.root)))
+    for yours, theirs in ((edited, reordered), (reordered, edited)):
+        assert keys_of(rebase(yours, theirs.cib, pytest.fail).root) == keys_of(reordered.root)
