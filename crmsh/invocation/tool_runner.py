@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable
-from contextlib import redirect_stdout
+from contextlib import redirect_stdout, suppress
 from errno import EDQUOT, EFBIG, EIO, ENOSPC
 from posix import _exit
 from typing import NoReturn
@@ -38,6 +38,8 @@ from manage.common.xml_result import XmlTag, envelope, finish
 
 INTERRUPTED = 130
 """Exit code after Ctrl-C: 128 + SIGINT."""
+_UNFLUSHED = 120
+"""Python's exit code when the final flush fails."""
 _FULL = (EDQUOT, EFBIG, EIO, ENOSPC)
 """Error numbers of a write to a full or faulty disk."""
 _GENERAL = "General"
@@ -261,15 +263,43 @@ def standard_input() -> bytes:
     return piped(sys.stdin)
 
 
+def run_main(main: Callable[[], int]) -> int:
+    """Call any command's main function, and return its exit code.
+
+    Ctrl-C, a closed pipe and errors of the operating system are not bugs, so they end the command without a traceback.
+    """
+    try:
+        return main()
+    except SystemExit as ended:
+        if isinstance(ended.code, str):
+            sys.stderr.write(f"{ended.code}\n")
+        return ended.code if isinstance(ended.code, int) else int(ended.code is not None)
+    except KeyboardInterrupt:
+        return INTERRUPTED
+    except BrokenPipeError:
+        return _discard_output(exit_codes.ERROR)
+    except OSError as error:
+        sys.stderr.write(f"{sys.argv[0]}: {format_os_error(error)}\n")
+        return exit_codes.ERROR
+
+
+def flush_output(code: int) -> int:
+    """Flush both output streams, and return `code` unless that fails. A closed pipe is not reported."""
+    for stream in filter(None, (sys.stdout, sys.stderr)):
+        try:
+            stream.flush()
+        except BrokenPipeError:
+            code = _UNFLUSHED
+        except (OSError, ValueError) as error:
+            code = _UNFLUSHED
+            with suppress(AttributeError, OSError, ValueError):
+                sys.stderr.write(f"{sys.argv[0]}: could not write all output: {error}\n")
+    return code
+
+
 def exit_quickly(code: int) -> NoReturn:
     """Flush the output and exit immediately, which saves the 2 ms of Python's normal shutdown."""
-    try:
-        sys.stdout.flush()
-        sys.stderr.flush()
-    except (AttributeError, OSError, ValueError):
-        # A stream is closed or broken. Let Python's normal shutdown report it.
-        sys.exit(code)
-    _exit(code)
+    _exit(flush_output(code))
 
 
 def _guarded(call: ToolCall, body: Callable[[ToolCall], int]) -> int:

@@ -7,7 +7,7 @@ import sys
 from importlib import import_module
 from typing import NoReturn
 
-from crmsh.invocation.tool_runner import exit_quickly
+from crmsh.invocation.tool_runner import exit_quickly, run_main
 from host.commands import COMMANDS, HOST_COMMANDS, TOOLS
 from ipc import exit_codes
 from ipc.version import VERSION
@@ -45,20 +45,25 @@ def overview() -> str:
 
 def main() -> NoReturn:
     """Run the command named by the first argument, and exit with its status."""
+    exit_quickly(run_main(_run_command))
+
+
+def _run_command() -> int:
     sys.argv = sys.argv[1:]
     if sys.argv[:1] in (["--help"], ["-h"], ["help"], ["--version"]):
         sys.stdout.write(f"Pacekeeper {VERSION}\n" if sys.argv[0] == "--version" else overview())
-        exit_quickly(exit_codes.OK)
+        return exit_codes.OK
     known = COMMANDS | HOST_COMMANDS
     if not sys.argv or sys.argv[0] not in known:
         wrong = f"unknown command '{sys.argv[0]}'" if sys.argv else "a command is missing"
         sys.stderr.write(f"pacekeeper: {wrong}: run 'pacekeeper --help' to list the commands\n")
-        exit_quickly(exit_codes.USAGE)
+        return exit_codes.USAGE
     set_process_name(sys.argv[0])
     if sys.argv[0] in TOOLS or sys.argv[0] in ("crm", "heartbeat"):
         gc.set_threshold(GC_THRESHOLD)
     module, _, function = known[sys.argv[0]].partition(":")
-    exit_quickly(getattr(import_module(module), function)())
+    code: int = getattr(import_module(module), function)()
+    return code
 
 
 def set_process_name(name: str) -> None:

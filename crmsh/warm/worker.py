@@ -36,8 +36,6 @@ _HEAD = struct.Struct("3I")
 _DESCRIPTORS = struct.Struct("4i")
 """The passed file descriptors: standard input, output and error, and the working directory."""
 _PIECE = 1 << 20
-_UNFLUSHED = 120
-"""Python's exit code when the final flush fails."""
 
 
 class LaunchedCall:
@@ -153,24 +151,13 @@ def _close_all_but(kept: int) -> None:
 def _run(tool: Main) -> int:
     """Run a tool and return its exit code. Raise IncompatibleCaller if the tool cannot run in a pre-forked worker."""
     try:
-        code = tool()
+        code = tool_runner.run_main(tool)
     except tool_runner.OwnProcessNeeded:
         raise IncompatibleCaller from None
-    except SystemExit as ended:
-        if isinstance(ended.code, str):
-            sys.stderr.write(f"{ended.code}\n")
-        code = ended.code if isinstance(ended.code, int) else int(ended.code is not None)
     except Exception:
         sys.excepthook(*sys.exc_info())
         code = 1
-    try:
-        sys.stdout.flush()
-        sys.stderr.flush()
-    except (OSError, ValueError) as error:
-        with suppress(OSError, ValueError):
-            sys.stderr.write(f"{sys.argv[0]}: could not write all output: {error}\n")
-        return _UNFLUSHED
-    return code
+    return tool_runner.flush_output(code)
 
 
 def _put_in_place(descriptors: list[int] | tuple[int, ...]) -> None:
