@@ -10,6 +10,7 @@ from crmsh.help import texts, user_manual
 from crmsh.help.ha_cf_directives import directive_index, directive_page
 from crmsh.help.options import option_names, option_page, option_summaries
 from crmsh.help.search import SearchEntry, result_list, search
+from crmsh.help.tasks import TASKS, Job
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, level_below
 from crmsh.levels.framework.dry_run import lacks_dry_run
 from crmsh.levels.root import LEVEL as ROOT
@@ -24,6 +25,10 @@ Available at every level:
   help TERM…       search the help and the manual for a term or a message
   help topics      list the help topics
   help manual      list the manual's pages; add PAGE [SECTION] to read one
+  status, health   show the cluster's state or its problems
+  explain RSC      explain where a resource runs
+  crm COMMAND      run a command of another level (at the prompt)
+  COMMAND | grep … pipe the output to a shell command (at the prompt)
   cd LEVEL, up     enter or leave a level
   ls               list the current level's commands
   quit             leave the shell"""
@@ -118,18 +123,34 @@ def command_example(level: Level, command: Command) -> str:
 def level_help(level: Level) -> str:
     """Return the list of a level's sublevels and commands."""
     title = f"{level.name}: {level.summary}" if level.name else "crm: the cluster management shell"
-    lines = [title, ""]
+    tasks = TASKS.get(level.name, {})
+    lines = [title, "", *_task_lines(level, tasks)]
     if level.below:
-        lines.append("Levels:")
+        lines.append(f"Levels ('{' '.join(['crm help', *level_path(level)])} LEVEL' lists all commands of a level):")
         for name in sorted(level.below):
             below = level_below(level, name)
             lines.append(f"  {name:<16} {below.summary if below else ''}")
         lines.append("")
-    lines.append("Commands:")
-    lines += [f"  {name:<16} {command.summary}" for name, command in sorted(level.commands.items())]
+    listed = {name for jobs in tasks.values() for job in jobs for name in (job.command, *job.others)}
+    if rest := sorted(set(level.commands) - listed):
+        lines.append("Other commands:" if tasks else "Commands:")
+        lines += [*(f"  {name:<16} {level.commands[name].summary}" for name in rest), ""]
     if level.is_object is not None:
-        lines += ["", "Objects:", *wrap(" ".join(OBJECT_WORDS), 78, initial_indent="  ", subsequent_indent="  ")]
-    return "\n".join([*lines, "", SHELL_HELP])
+        lines += ["Objects:", *wrap(" ".join(OBJECT_WORDS), 78, initial_indent="  ", subsequent_indent="  "), ""]
+    return "\n".join([*lines, SHELL_HELP])
+
+
+def _task_lines(level: Level, tasks: dict[str, tuple[Job, ...]]) -> Iterator[str]:
+    width = max((len(job.command) for jobs in tasks.values() for job in jobs), default=0)
+    for heading, jobs in tasks.items():
+        yield f"{heading}:"
+        for job in jobs:
+            parent, _, name = job.command.rpartition(" ")
+            owner = (level_below(level, parent) if parent else None) or level
+            yield f"  {job.command:<{width}}  {job.summary or owner.commands[name].summary}"
+            if job.others:
+                yield f"  {'':<{width}}  also: {', '.join(job.others)}"
+        yield ""
 
 
 def object_help(word: str) -> str:
