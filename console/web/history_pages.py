@@ -172,7 +172,7 @@ def _asked(request: Request, place: HistoryScope) -> Values:
         "frame": given.get("since", "") if not given.get("until") else "",
         "views": [(words, kinds_in([kinds]), kinds) for words, kinds in VIEWS],
         "filter": _given(request, "kind", "text"),
-        "time": _given(request, "since", "until"),
+        "period": _given(request, "since", "until"),
     }
 
 

@@ -11,7 +11,7 @@ from importlib.resources import files
 from urllib.parse import quote, urlencode
 
 import msgspec
-from jinja2 import Environment, PackageLoader, StrictUndefined
+from jinja2 import Environment, PackageLoader, StrictUndefined, Undefined
 
 from cib.values.scalars import readable_interval
 from console.actions.catalogue import Order
@@ -108,10 +108,18 @@ def _target_url(order: Order) -> str:
     return place + _name_in_path(order.name) if place is not None else "/"
 
 
+def _printable(value: object) -> object:
+    """Reject a macro or method in a page's output. An imported macro silently hides a variable of the same name."""
+    if callable(value) and not isinstance(value, Undefined):
+        raise TypeError(f"a template prints {value!r} instead of calling it")
+    return value
+
+
 _TEMPLATES = Environment(
     loader=PackageLoader("console.web"),
     autoescape=True,
     undefined=StrictUndefined,
+    finalize=_printable,
     auto_reload=False,
     trim_blocks=True,
     lstrip_blocks=True,
