@@ -13,7 +13,7 @@ import socket
 import sys
 
 import msgspec
-from uvicorn import Server
+from uvicorn import Config, Server
 
 from console.page_render_thread import PageThread
 from console.privileged.client import PrivilegedClient
@@ -29,6 +29,7 @@ from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
 from console.web.url_prefix import UrlPrefixMiddleware
 from crmd.remote_access.login_limits import block_of
+from ipc.log.record import Note, render
 
 
 async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:
@@ -39,12 +40,10 @@ async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:
     subjects = Subscriptions(how.node, privileged, engine, peers)
     guard = RequestGuard(application(engine, handed.memory), (), NodeAuthenticator(privileged, subjects))
     answering = UrlPrefixMiddleware(guard, how.path) if how.path else guard
-    config = configuration(answering, certificate=f"/proc/self/fd/{handed.certificate}", proxy=how.proxy)
+    config, certificates = configuration(answering, proxy=how.proxy), socket.socket(fileno=handed.certificates)
     config.load()
-    os.close(handed.certificate)
-    if config.ssl is not None:
-        use_node_certificate(config.ssl, f"/proc/self/fd/{handed.for_nodes}")
-    os.close(handed.for_nodes)
+    _load_certificates(certificates, config)
+    asyncio.get_running_loop().add_reader(certificates, _reload_certificates, certificates, config)
     template_rendering.load_all()
     _drop_privileges(how.uid, how.gid)
     server = Server(config)
@@ -60,6 +59,36 @@ async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:
     await serving
     resting.cancel()
     await subjects.end()
+
+
+def _load_certificates(channel: socket.socket, config: Config) -> None:
+    """Receive the certificates, and use them for new connections. Raises EOFError or OSError.
+
+    Open connections, drafts and running actions are not affected.
+    """
+    _, descriptors, _, _ = socket.recv_fds(channel, 1, 2)
+    if not descriptors:
+        raise EOFError
+    try:
+        for_browsers, for_nodes = (f"/proc/self/fd/{each}" for each in descriptors)
+        renewed = configuration(config.loaded_app, certificate=for_browsers)
+        renewed.load()
+        assert renewed.ssl is not None
+        use_node_certificate(renewed.ssl, for_nodes)
+        config.ssl = renewed.ssl
+    finally:
+        for each in descriptors:
+            os.close(each)
+
+
+def _reload_certificates(channel: socket.socket, config: Config) -> None:
+    try:
+        _load_certificates(channel, config)
+    except EOFError:
+        asyncio.get_running_loop().remove_reader(channel)
+    except OSError as error:
+        text = f"Cannot load a new console certificate; keeping the old one: {error}"
+        sys.stderr.write(f"{render(Note('error', 'console.certificate', text))}\n")
 
 
 def _drop_privileges(uid: int, gid: int) -> None:

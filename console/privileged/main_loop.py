@@ -1,6 +1,6 @@
 """The main loop of the privileged process, which supervises the web process.
 
-It passes the listening socket to the web process, and restarts that process when it exits or the certificate changes.
+It passes the listening socket and the TLS certificates to the web process, and restarts that process when it exits.
 """
 
 from __future__ import annotations
@@ -129,27 +129,35 @@ class PrivilegedProcess:
             self._connections.prune(self._people.may_stay)
 
     async def _serve(self) -> None:
-        """Start the web process and serve its requests.
-
-        Return when it exits, disconnects, or must be restarted with a new TLS certificate.
-        """
+        """Start the web process and serve its requests. Return when it exits or disconnects."""
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        with ours:
-            with theirs, _in_memory(self._pem) as pem, _in_memory(self._pem_for_nodes) as other:
+        sender, receiver = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        sender.setblocking(False)
+        with ours, sender:
+            with theirs, receiver:
+                await asyncio.to_thread(self._needs_other_certificate)
+                self._send_certificates(sender)
                 process = await self._start(
-                    InheritedDescriptors(theirs.fileno(), self._listener.fileno(), pem, other, self._memory)
+                    InheritedDescriptors(theirs.fileno(), self._listener.fileno(), receiver.fileno(), self._memory)
                 )
             work = [asyncio.create_task(self._questions.answer(ours)), asyncio.create_task(process.wait())]
             try:
-                while not await asyncio.to_thread(self._needs_other_certificate):
-                    if (await asyncio.wait(work, timeout=CERTIFICATE_S, return_when=asyncio.FIRST_COMPLETED))[0]:
-                        log_note(Note("error", "console.ended", "The console's web process exited; restarting it"))
-                        break
+                while not (await asyncio.wait(work, timeout=CERTIFICATE_S, return_when=asyncio.FIRST_COMPLETED))[0]:
+                    if await asyncio.to_thread(self._needs_other_certificate):
+                        try:
+                            self._send_certificates(sender)
+                        except OSError:
+                            break
+                log_note(Note("error", "console.ended", "The console's web process exited; restarting it"))
             finally:
                 work[0].cancel()
                 if process.returncode is None:
                     process.terminate()
                 await process.wait()
+
+    def _send_certificates(self, channel: socket.socket) -> None:
+        with _in_memory(self._pem) as for_browsers, _in_memory(self._pem_for_nodes) as for_nodes:
+            socket.send_fds(channel, [b"."], [for_browsers, for_nodes])
 
     async def _start(self, handed: InheritedDescriptors) -> asyncio.subprocess.Process:
         """Start the web process, which inherits only the file descriptors in `handed`.
@@ -181,7 +189,7 @@ class PrivilegedProcess:
             return False
         is_other = (pem, for_nodes) != (self._pem, self._pem_for_nodes)
         if is_other:
-            text = f"Restarting the console to load a new certificate for {', '.join(covered) or 'this node'}"
+            text = f"Loading a new console certificate for {', '.join(covered) or 'this node'}"
             log_note(Note("notice", "console.certificate_changed", text, {"fingerprint": shown}))
         self._pem, self._pem_for_nodes = pem, for_nodes
         return is_other

@@ -16,9 +16,8 @@ class InheritedDescriptors(msgspec.Struct, frozen=True):
     channel: int
     """The socket for requests to the privileged process."""
     port: int
-    certificate: int
-    for_nodes: int
-    """The certificate presented to other nodes, which may differ from the one for browsers."""
+    certificates: int
+    """The socket on which two PEM files arrive, at startup and after each change: for browsers and for other nodes."""
     memory: int
     """An anonymous in-memory file that preserves jobs across restarts of the web process."""
 

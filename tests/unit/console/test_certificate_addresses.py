@@ -28,14 +28,14 @@ def test_only_an_address_that_is_not_configured_replaces_the_certificate(count, 
     monkeypatch.setattr(main_loop, "listen", lambda _: None)
     with socket.socket() as unused:
         console = main_loop.PrivilegedProcess(directories, unused, SimpleNamespace(node="n1"))
-    needs_restart = console._needs_other_certificate  # noqa: SLF001
+    has_changed = console._needs_other_certificate  # noqa: SLF001
 
     names.append("192.0.2.1")
-    assert not needs_restart()
+    assert not has_changed()
 
     names.append("198.51.100.2")
-    assert needs_restart()
-    assert not needs_restart()
+    assert has_changed()
+    assert not has_changed()
     (line,) = capsys.readouterr().err.splitlines()
     assert "198.51.100.2" in line
     assert "[console.certificate_changed " in line

@@ -7,6 +7,8 @@ import pwd
 import socket
 import ssl
 import subprocess
+import sys
+import time
 from pathlib import Path
 
 import httpx2
@@ -15,6 +17,7 @@ import msgspec
 from console.privileged.main_loop import Console
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from tests.unit.console.test_certificate_addresses import virtual_ip
 
 WITHOUT_RIGHTS = "nobody"
 
@@ -54,6 +57,31 @@ def test_the_unprivileged_console_serves_under_its_prefix(tmp_path: Path) -> Non
         finally:
             privileged.terminate()
         assert privileged.wait() == 0
+
+
+def test_a_new_virtual_ip_gets_a_certificate_without_a_restart(tmp_path: Path) -> None:
+    places = NodeDirectories(tmp_path, tmp_path / "state", tmp_path, tmp_path)
+    places.cib.mkdir(parents=True)
+    code = "from console.privileged import __main__, main_loop; main_loop.CERTIFICATE_S = 0.2; __main__.main()"
+    command = [sys.executable, "-c", code, "--port", "0", "--address", "127.0.0.1", "--user", WITHOUT_RIGHTS]
+    with subprocess.Popen(command, env={**os.environ, **places.environment()}) as privileged:
+        try:
+            port = int(open_console(places, privileged).addresses[0].rpartition(":")[2])
+            known = ssl.create_default_context(cafile=places.remote / "ca.pem")
+
+            def certified_names() -> str:
+                with known.wrap_socket(socket.create_connection(("127.0.0.1", port)), server_hostname="localhost") as s:
+                    return str(s.getpeercert()["subjectAltName"])
+
+            assert "192.0.2.77" not in certified_names()
+            web_process = children(privileged.pid)
+            resources = f"<resources>{virtual_ip(77)}</resources>"
+            (places.cib / "cib.xml").write_text(f"<cib><configuration>{resources}</configuration></cib>")
+            while "192.0.2.77" not in certified_names():
+                time.sleep(0.1)
+            assert children(privileged.pid) == web_process
+        finally:
+            privileged.terminate()
 
 
 def open_console(places: NodeDirectories, privileged: subprocess.Popen[bytes]) -> Console:
