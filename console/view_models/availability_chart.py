@@ -47,6 +47,11 @@ class AvailabilityChart(Struct, frozen=True):
     omitted: int
     intervals: int = INTERVALS
 
+    @property
+    def peak_s(self) -> float:
+        """The downtime of the tallest bar, which sets the scale for all services."""
+        return max((bar.figures.away_at_most_s for each in self.series for bar in each.bars), default=0)
+
 
 def availability_chart(found: Incidents, since_ms: int, text: str = "") -> AvailabilityChart:
     """Build a downtime chart from the incidents in `found`, for the services whose name contains `text`.

@@ -1,5 +1,6 @@
 """The availability chart and incident summaries report downtime exactly, and mark time without records."""
 
+import re
 import time
 from pathlib import Path
 
@@ -49,10 +50,22 @@ def test_time_without_records_is_not_shown_as_available(tmp_path: Path) -> None:
             f"/history/incidents?since={now - 40 * 86400}&until={now}"
         )
         assert person.page.count('<rect class="up" x="50.0%"') == 2
+        assert person.page.index('class="incidents"') < person.page.index("<figure")
         assert "There is no data" not in await person.opens("/history/incidents?since=7d")
         for query in ("since=40d&until=30d", "until=30d", f"since={now + 86400}&until={now + 2 * 86400}"):
             assert "There is no data for this period" in await person.opens(f"/history/incidents?{query}")
             assert 'class="up"' not in person.page
+
+    at_night(tmp_path, WELL, play)
+
+
+def test_all_services_have_the_same_scale(tmp_path: Path) -> None:
+    async def play(here: House, person: Person) -> None:
+        at = int(time.time()) * 1000 - 2 * HOUR_MS
+        here.controller.incidents = [failover(at, 300_000, "web"), failover(at + HOUR_MS, 12_000, "job")]
+        await person.opens("/history/incidents")
+        long, short = map(float, re.findall(r'class="possible" x=[^>]* height="(.*?)"', person.page))
+        assert long > 5 * short
 
     at_night(tmp_path, WELL, play)
 
