@@ -8,6 +8,7 @@ from console.actions import acl_actions, cluster_actions, node_actions, resource
 from console.actions.definitions import ActionDefinition as ActionDefinition  # re-exported
 from console.actions.definitions import Order as Order
 from console.actions.definitions import ProgressCallback as ProgressCallback
+from console.actions.move_destinations import MOVES
 from ipc import exit_codes
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
@@ -70,7 +71,7 @@ def title_of(order: Order, kind: ActionDefinition) -> str:
     title = kind.title.replace("{}", ", ".join(order.names))
     if order.action == "resource.ban" and order.node:
         return f"Ban {order.name} from {order.node}"
-    preposition = "to" if order.action == "resource.move" else "on"
+    preposition = "to" if order.action in MOVES else "on"
     return title + (f" {preposition} {order.node}" if order.node else "")
 
 

@@ -12,6 +12,7 @@ from cib.tree.xml import parse_xml
 from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
 from console.actions.job_records import DONE, FAILED, Change, Job
+from console.actions.move_destinations import MOVES, SWITCHOVER, promoted_nodes
 from crmd.client import Client, ClientError
 from ipc import exit_codes
 from manage.actions.resource_move import MoveUndone
@@ -26,6 +27,8 @@ from manage.effects.service_states import ServiceStates
 from manage.effects.watching import ChangeWatch
 from manage.status.acl_filtered import with_membership
 from manage.status.queries import active_nodes
+from manage.status.reader import read_status
+from manage.status.resource_location import find_views
 
 UNDO_JOB = "change.take-back"
 """The action that undoes a job. Its `name` is the job ID."""
@@ -144,6 +147,14 @@ def _work(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Ch
     _record_undo(job, kind, before, keep, is_live=backend.live)
 
 
+def _origins(order: Order, before: bytes) -> list[str]:
+    """Return the nodes that had the resource before a move, or its promoted role before a switchover."""
+    if order.action != SWITCHOVER:
+        return active_nodes(parse_xml(before), order.name)
+    views = find_views(read_status(Document.from_bytes(before)).resources, order.name)
+    return [node for view in views for node in promoted_nodes(view)]
+
+
 def _record_undo(
     job: Job, kind: ActionDefinition, before: bytes, keep: Callable[[Change], None], *, is_live: bool
 ) -> None:
@@ -156,9 +167,9 @@ def _record_undo(
         job.back = Order(kind.back, job.order.name)
     if kind.ends_itself or kind.is_live or kind.back:
         return
-    if is_live and job.order.action == "resource.move":
+    if is_live and job.order.action in MOVES:
         # The move's constraint has been removed by now, so the undo is another move.
-        here = active_nodes(parse_xml(before), job.order.name)
+        here = _origins(job.order, before)
         job.back = Order(job.order.action, job.order.name, here[0]) if len(here) == 1 else None
         return
     trial = MemoryBackend(Document.from_bytes(before))

@@ -12,6 +12,7 @@ from cib.document import Document
 from console.actions.catalogue import command_of, danger_warning, title_of
 from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
+from console.actions.move_destinations import MOVES
 from console.actions.node_actions import FENCING_ACTIONS
 from console.cluster_snapshot import Snapshot
 from ipc import exit_codes
@@ -101,7 +102,7 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
     again = _restart_steps(snapshot, trial) if kind.ends_itself else []
     if kind.ends_itself and not again:
         notes.append("The stopped resources will then be started again.")
-    if order.action == "resource.move" and reading.live is not None:
+    if order.action in MOVES and reading.live is not None:
         notes = ["The location constraint will be removed after the move, unless it is needed to prevent failback."]
     if order.action == "node.fence" and order.name == reading.name:
         notes.append(f"This console runs on {order.name}. Check the result in the console of another node.")

@@ -105,6 +105,9 @@ KINDS = {
         "Restart", "Restart {}", "crm resource restart", _restart, takes_many=True, ends_itself=True
     ),
     "resource.move": ActionDefinition("Move", "Move {}", "crm resource move", _move, takes_node=True),
+    "resource.switchover": ActionDefinition(
+        "Switch over", "Switch over {}", "crm resource move", _move, takes_node=True
+    ),
     "resource.clear": ActionDefinition(
         "Clear constraints", "Clear the move and ban constraints of {}", "crm resource clear", _clear
     ),
@@ -113,7 +116,7 @@ KINDS = {
         "Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)
     ),
     "resource.demote": ActionDefinition(
-        "Demote", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)
+        "Demote all", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)
     ),
     "resource.ban": ActionDefinition("Ban", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
     "resource.refresh": ActionDefinition(

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from console.actions.catalogue import KINDS, Order, title_of
 from console.actions.definitions import needs_cluster
+from console.actions.move_destinations import SWITCHOVER, promoted_nodes
 from console.cluster_snapshot import Snapshot
 from console.view_models.permitted_actions import offers
 from manage.actions.move_constraints import leftovers
@@ -54,6 +55,8 @@ def for_resource(snapshot: Snapshot, view: ResourceView, *, has_failed: bool) ->
         yield Order("resource.restart", view.id)
     if view.kind in ("primitive", "group") and runs and len(snapshot.brief_status.nodes) > 1:
         yield Order("resource.move", view.id)
+    if _has_primary_and_replica(view):
+        yield Order(SWITCHOVER, view.id)
     if any(each.resource == view.id for each in leftovers(snapshot.copy)):
         yield Order("resource.clear", view.id)
     if view.kind == "clone" and any(each.promotable for each in view.primitives()) and not view.disabled:
@@ -69,6 +72,10 @@ def for_resource(snapshot: Snapshot, view: ResourceView, *, has_failed: bool) ->
     yield Order("resource.delete", view.id)
 
 
+def _has_primary_and_replica(view: ResourceView) -> bool:
+    return view.kind == "clone" and not view.disabled and 0 < len(promoted_nodes(view)) < len(view.running_on())
+
+
 def row_buttons(snapshot: Snapshot, view: ResourceView) -> list[Choice]:
     """Return the buttons that appear next to a resource in a list."""
     if view.internal or view.orphaned or view.not_run or view.kind == "replica":
@@ -76,6 +83,7 @@ def row_buttons(snapshot: Snapshot, view: ResourceView) -> list[Choice]:
     runs = bool(view.running_on()) and not view.disabled
     moves = runs and view.kind in ("primitive", "group") and len(snapshot.brief_status.nodes) > 1
     wanted = {"start": view.disabled, "stop": not view.disabled, "restart": runs, "move": moves}
+    wanted["switchover"] = _has_primary_and_replica(view)
     return choices(snapshot, (Order(f"resource.{verb}", view.id) for verb, is_so in wanted.items() if is_so))
 
 

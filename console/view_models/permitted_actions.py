@@ -12,12 +12,13 @@ OPERATING = frozenset(
     {
         "resource.start", "resource.stop", "resource.restart", "resource.move", "resource.ban", "resource.clear",
         "resource.promote", "resource.demote", "resource.cleanup", "resource.refresh", "node.standby", "node.online",
+        "resource.switchover",
     }
 )  # fmt: skip
 """The actions that the predefined `operate` role allows."""
 _WRITTEN = {
     "resource.move": CONSTRAINTS, "resource.ban": CONSTRAINTS, "resource.clear": CONSTRAINTS,
-    "resource.cleanup": STATUS, "resource.refresh": STATUS,
+    "resource.switchover": CONSTRAINTS, "resource.cleanup": STATUS, "resource.refresh": STATUS,
     "node.forget-fencing": STATUS, "ticket": STATUS, "cluster.fence-test": STATUS,
     "cluster": OPTIONS,
 }  # fmt: skip

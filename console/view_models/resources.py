@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from msgspec import Struct
 
 from cib.values.scalars import format_score
+from console.actions.move_destinations import promoted_nodes
 from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice as Button
 from console.view_models.action_buttons import row_buttons
@@ -289,11 +290,13 @@ def _can_run(node: NodeView) -> bool:
 def _where(view: ResourceView, nodes: tuple[str, ...]) -> str:
     if view.pending_node is not None and not nodes:
         return view.pending_node.name
+    promoted = promoted_nodes(view)
     if len(nodes) > _NODES_MAX:
-        return f"{len(nodes)} of {max(len(view.possible_nodes), len(nodes))} nodes" if view.children else "many nodes"
+        primary = f", promoted on {listed(promoted)}" if 0 < len(promoted) <= _NODES_MAX else ""
+        total = max(len(view.possible_nodes), len(nodes))
+        return f"{len(nodes)} of {total} nodes{primary}" if view.children else "many nodes"
     if view.kind not in ("clone", "bundle"):
         return listed(list(nodes)) if nodes else ""
-    promoted = {node.name for each in view.primitives() if each.role == "Promoted" for node in each.nodes}
     places = {node.name: "" if node.online else " (UNCLEAN)" for node in view.running_on()}
     return ", ".join(f"{name}{' (promoted)' if name in promoted else ''}{mark}" for name, mark in places.items())
 

@@ -6,6 +6,7 @@ from collections import Counter
 
 from msgspec import Struct
 
+from console.actions.move_destinations import MOVES
 from console.cluster_snapshot import Snapshot
 from console.view_models.action_buttons import Choice, row_buttons
 from console.view_models.health_findings import BUSY, OFF
@@ -68,7 +69,7 @@ def chips(snapshot: Snapshot) -> Chips:
         nodes, view = service.nodes or service.targets, views.get(service.name)
         is_settled = service.is_served or service.state == "off"
         offered = row_buttons(snapshot, view) if view is not None and is_settled else []
-        deeds = [each for each in offered if len(shown) <= WITH_ALL_ACTIONS_MAX or each.order.action == "resource.move"]
+        deeds = [each for each in offered if len(shown) <= WITH_ALL_ACTIONS_MAX or each.order.action in MOVES]
         return Chip(
             service.name, *APPEARANCE[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds
         )

@@ -15,10 +15,10 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from cib.configuration import bundle_nodes
 from console.actions.action_queue import UNDO_JOB, WORKING, ActionQueue, Job, Shown
 from console.actions.catalogue import KINDS
 from console.actions.definitions import Order
+from console.actions.move_destinations import SWITCHOVER, node_alternatives, promoted_nodes
 from console.cluster_snapshot import Snapshot
 from console.page_render_thread import PageThread
 from console.view_models.action_buttons import for_resource
@@ -35,7 +35,6 @@ from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import preview_url, render
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
-from manage.actions.resource_move import can_move
 from manage.common.tool_error import Failure
 from manage.status.node_patching import BEGIN, EMPTY, MOVING
 from manage.status.resource_location import find_views
@@ -46,10 +45,6 @@ PROGRAM_S = 100.0
 _ORDER_BYTES_MAX = 64 << 10
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 """HTTP statuses by exit code. Other errors map to 422."""
-_CHECKED_MOVES_MAX = 3000
-"""The largest product of destinations, nodes and resources for which the page thread simulates every move."""
-_WHERE = ("resource.move", "resource.ban")
-"""The actions whose preview page offers a choice of nodes."""
 _WAITS = "x-waits"
 """The header with which a page polls whether its preview is ready."""
 
@@ -98,6 +93,8 @@ class ActionRoutes:
             return await self._engine.run(lambda: self._select_resources(request, order))
         try:
             self._order_queue.kind(order, visitor.user)
+            if order.action == SWITCHOVER and not order.node:
+                return await self._engine.run(lambda: self._select_replica(request, order))
             if _WAITS in request.headers:
                 return Response(status_code=204 if await self._agreeing.is_found(visitor, order) else 202)
             shown = await self._agreeing.preview(visitor, order, PATIENCE_S)
@@ -111,7 +108,7 @@ class ActionRoutes:
             lambda: self._page(
                 request, visitor.watcher.snapshot(), "act.html",
                 shown=found, why=why, login_is_old=needs_login(visitor, found),
-                other_nodes=_node_alternatives(visitor.watcher.snapshot(), order),
+                other_nodes=node_alternatives(visitor.watcher.snapshot(), order),
             )
         )  # fmt: skip
 
@@ -121,6 +118,15 @@ class ActionRoutes:
         rows = [(each, for_resource(snapshot, each, has_failed=False)) for each in snapshot.brief_status.resources]
         fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
         return self._page(request, snapshot, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
+
+    def _select_replica(self, request: Request, order: Order) -> Response:
+        """Show the page for selecting the new primary. Raise Failure if the resource has no primary."""
+        snapshot = context_of(request).watcher.snapshot()
+        views = find_views(snapshot.brief_status.resources, order.name)
+        if not (primaries := [node for view in views for node in promoted_nodes(view)]):
+            raise Failure(exit_codes.ERROR, f"cannot switch over '{order.name}': it is not promoted on any node")
+        replicas = node_alternatives(snapshot, order)
+        return self._page(request, snapshot, "switchover.html", order=order, primaries=primaries, replicas=replicas)
 
     def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
         """Show the page that lets the user skip a slow preview.
@@ -205,23 +211,6 @@ async def _json_response(request: Request, work: Awaitable[Job | Shown]) -> Resp
         return problem(request.url.path, _STATUS.get(error.rc, 422), error.text, "\n".join(error.details))
     status = 409 if isinstance(found, Shown) and found.why else 200
     return Response(msgspec.json.encode(found), status, media_type="application/json")
-
-
-def _node_alternatives(snapshot: Snapshot, order: Order) -> list[Order]:
-    """Return variants of a move or ban for the other eligible nodes."""
-    if order.action not in _WHERE:
-        return []
-    there = {
-        node.name for view in find_views(snapshot.brief_status.resources, order.name) for node in view.running_on()
-    }
-    left_out = {order.node, *there} if order.action == "resource.move" else {order.node}
-    usable = (node for node in snapshot.brief_status.nodes if node.online and not node.standby)
-    left_out.update(bundle_nodes(snapshot.reading.document))
-    names, summary = [node.name for node in usable if node.name not in left_out], snapshot.brief_status.summary
-    is_cheap = len(names) * summary.nodes * summary.resources <= _CHECKED_MOVES_MAX
-    if order.action == "resource.move" and snapshot.is_whole and is_cheap:
-        names = [name for name in names if can_move(snapshot.reading.document.root, order.name, name)]
-    return [Order(order.action, order.name, name) for name in names]
 
 
 def _is_among(action: str, orders: Iterable[Order]) -> bool:

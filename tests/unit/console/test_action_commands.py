@@ -40,7 +40,8 @@ def test_each_action_has_a_shell_command(action: str) -> None:
     last = len(words) - len(kind_of(order).last)
     named = bool(order.name)
     remedy = Remedy(" ".join(words[: last - named]), tuple(words[last - named :]), "")
-    assert action_for_remedy(remedy) == order
+    same_command = Order("resource.move", order.name) if order.action == "resource.switchover" else order
+    assert action_for_remedy(remedy) == same_command
 
 
 @pytest.mark.parametrize(
