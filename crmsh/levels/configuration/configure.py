@@ -70,7 +70,7 @@ def _check_resource_keyword(session: ShellSession, line: str) -> None:
     if words[0] != "resource":
         return
     if len(words) > 1 and any(words[1] in (c.name, *c.aliases) for c in RESOURCE.commands.values()):
-        way = f"run 'crm resource {words[1]}' instead" if session.interactive else "run 'cd /' first"
+        way = "put 'crm' before it" if session.interactive else "run 'cd /' first"
         raise CommandError(
             f"configure.resource: 'resource {words[1]}' is not available inside 'configure': {way} "
             f"(to define a resource named '{words[1]}', use 'primitive {words[1]} AGENT')"

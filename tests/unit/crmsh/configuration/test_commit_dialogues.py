@@ -8,6 +8,7 @@ import pytest
 
 from crmsh.levels.configuration import configure_undo
 from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.command_lookup import find
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
 from crmsh.shell.prompt_loop import PromptLoop
@@ -233,3 +234,8 @@ def test_an_atomic_script_makes_one_commit(cib, capsys):
     assert script(cib, lines, "--atomic") == 0
     assert all(word in cib.read_text() for word in ('"new"', '"back"', ' epoch="6"'))
     assert main(["--atomic", "resource", "stop", "db"]) == 2
+
+
+def test_new_commands_do_not_take_over_released_abbreviations():
+    expected = {"configure ro": "redo", "configure rr": "refresh", "configure rec": "recover", "cib a": "archives"}
+    assert {line: find(LEVEL, line.split()).command.name for line in expected} == expected
