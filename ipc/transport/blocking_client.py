@@ -24,7 +24,7 @@ class DaemonUnreachable(Unreachable):
         if isinstance(cause, PermissionError):
             advice = "run the command as root or as a member of the group haclient"
         elif path.name != _FIRST_SOCKET and _is_listening(path.with_name(_FIRST_SOCKET)):
-            advice = "the node is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
+            advice = "the node is starting or stopping; run 'crm cluster wait_for_startup' to wait for a start"
         else:
             advice = start_problem(path.parent) or "is it started? ('heartbeat start')"
         super().__init__(f"cannot reach the cluster on this node ({path}: {reason}); {advice}")

@@ -262,7 +262,7 @@ def test_client_suggests_wait_for_startup_while_the_node_starts(tmp_path: Path) 
     with socket.socket(socket.AF_UNIX) as heartbeat:
         heartbeat.bind(str(here.heartbeat_socket))
         heartbeat.listen()
-        with pytest.raises(NotConnected, match="the node is starting; run 'crm cluster wait_for_startup'"):
+        with pytest.raises(NotConnected, match="the node is starting or stopping; run 'crm cluster wait_for_startup'"):
             Client.connect(here)
 
 
