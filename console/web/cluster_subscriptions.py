@@ -13,12 +13,12 @@ from console.cluster_subscription import ClusterFeed
 from console.page_render_thread import PageThread
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import LoggedIn, Refused
+from console.view_models.write_restrictions import RestrictedSnapshots
 from console.web.live_status_feed import UserFeed
 from console.web.peer_console_client import Peers
 from console.web.request_context import RequestContext
 from console.web.session_revocation import AccountOperations
 from console.web.user_groups import Groups
-from console.web.write_restrictions import RestrictedSnapshots
 from crmd.client import Client
 from ipc import exit_codes
 from ipc.transport.blocking_client import FramedSocket
