@@ -7,12 +7,13 @@ import re
 import sys
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
+from functools import partial
 from io import StringIO
 from typing import TYPE_CHECKING, TextIO
 
 from cib.document import Document
-from crmsh.invocation.cib_selection import file_backend, open_backend
-from crmsh.invocation.tool_runner import INTERRUPTED, Tool, ToolCall, need_own_process
+from crmsh.invocation.cib_selection import acting_user, file_backend, open_backend
+from crmsh.invocation.tool_runner import INTERRUPTED, Tool, ToolCall, exit_quickly, need_own_process
 from crmsh.invocation.tool_runner import run as run_tool
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
@@ -25,10 +26,12 @@ from manage.status.controller_status import ControllerStatus, query_controller_s
 from manage.status.display_options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
+from manage.status.state_keywords import COLOURS, KEYWORD
 from manage.status.text import render_text
 
 if TYPE_CHECKING:
-    from crmsh.tools import crm_mon_agent, crm_mon_daemon, crm_mon_live
+    from console.terminal import application as full_screen
+    from crmsh.tools import crm_mon_agent, crm_mon_daemon, crm_mon_stream
     from manage.status import json_html_output, service_status, xml_output
 else:
     json_html_output = on_demand("manage.status.json_html_output")
@@ -36,7 +39,8 @@ else:
     xml_output = on_demand("manage.status.xml_output")
     crm_mon_agent = on_demand("crmsh.tools.crm_mon_agent")
     crm_mon_daemon = on_demand("crmsh.tools.crm_mon_daemon")
-    crm_mon_live = on_demand("crmsh.tools.crm_mon_live")
+    crm_mon_stream = on_demand("crmsh.tools.crm_mon_stream")
+    full_screen = on_demand("console.terminal.application", preload=False)
 
 _D, _S, _N = "Display", "Sections", "Notifications"
 TOOL = Tool(
@@ -105,8 +109,12 @@ def main(argv: list[str] | None = None) -> int:
     return exit_codes.OK if code == INTERRUPTED else code
 
 
+def _has_screen() -> bool:
+    return sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+
+
 def _wants_colours() -> bool:
-    return sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
+    return _has_screen() and not os.environ.get("NO_COLOR")
 
 
 def status_text(backend: Backend) -> str:
@@ -166,12 +174,12 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     # Only text output is refreshed continuously. Structured formats are printed once.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
-        return crm_mon_live.watch(
-            backend,
-            lambda data, parts: _rendered(call, data, show_options, parts, colours),
-            sys.stdout,
-            _notifier(given, backend),
-        )
+        _notifier(given, backend)()
+        if not _has_screen():
+            crm_mon_stream.stream(backend, lambda data, live: _rendered(call, data, show_options, live, colours))
+        has_sections = any(given.has(option.key) for option in TOOL.options if option.section == _S)
+        full_screen.run(acting_user(), show_options, partial(_select, given), pacemaker_layout=has_sections)
+        exit_quickly(exit_codes.OK)
     if given.has("external-agent"):
         call.warn("crm_mon: warning: --external-agent has no effect on a single status report; add --daemonize")
     text = _rendered(call, backend.parsed(), show_options, query_controller_status(backend), colours)
@@ -271,12 +279,16 @@ def _selected_status(
         status.advice = []
     else:
         live.merge_into(status)
+    _select(given, status, options)
+    return status
+
+
+def _select(given: Parsed, status: ClusterStatus, options: ShowOptions) -> None:
     if given.has("node"):
         options.only_nodes = nodes_named(status, given.get("node"))
     if given.has("resource"):
         options.only_resources = resources_named(status, given.get("resource"))
         options.parts = parts_of(status, options.only_resources)
-    return status
 
 
 def _rendered(
@@ -340,22 +352,9 @@ def _simple_code(text: str) -> int:
     return 0 if text.startswith("CLUSTER OK") else 2
 
 
-_COLOURS = (
-    ("UNCLEAN", "31;1"), ("FAILED", "31;1"), ("OFFLINE", "31;1"), ("Online:", "32;1"), ("Started", "32"),
-    ("Promoted", "32;1"), ("Stopped", "33"), ("WITHOUT quorum", "31;1"), ("standby", "33"), ("maintenance", "33"),
-    ("DISABLED", "33;1"), ("pending", "33"),
-)  # fmt: skip
-
-
 def coloured(text: str) -> str:
     """Return the status text with its state keywords coloured."""
-    codes = dict(_COLOURS)
-    pattern = re.compile(
-        "|".join(rf"(?<![\w-]){re.escape(word)}(?![\w-])" for word, _ in _COLOURS).replace(
-            r"Online:(?![\w-])", "Online:"
-        )
-    )
-    return pattern.sub(lambda match: f"\x1b[{codes[match.group()]}m{match.group()}\x1b[0m", text)
+    return re.sub(KEYWORD, lambda match: f"\x1b[{';'.join(COLOURS[match[0]])}m{match[0]}\x1b[0m", text)
 
 
 if __name__ == "__main__":
