@@ -108,9 +108,9 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
             carriers = [start_tool_server(lab[NODES[0]])] if make is Ours else []
             for command in ON_A_NODE:
                 whole = [f"{directory}/{command[0]}", *command[1:]]
-                before = sum(map(_processor_s, carriers))
+                before = sum(map(processor_s, carriers))
                 batch = calls(whole, batches, environment, lab[NODES[0]].command)
-                each_ms = (sum(map(_processor_s, carriers)) - before) * 1000 / (batches * CALLS)
+                each_ms = (sum(map(processor_s, carriers)) - before) * 1000 / (batches * CALLS)
                 found[key][command] = [Call(call.cpu_ms + each_ms, call.elapsed_ms) for call in batch]
     for command in ON_A_NODE:
         ours, theirs = found["ours"][command], found["peer"].get(command, [])
@@ -129,7 +129,7 @@ def start_tool_server(node: Node) -> int:
     raise LabError("the tool server is not running; check that Pacekeeper was installed with a C compiler")
 
 
-def _processor_s(server: int) -> float:
+def processor_s(server: int) -> float:
     """Return the CPU seconds of a process and its children."""
     return sum(map(_of_process_s, (server, *_children(server))))
 
