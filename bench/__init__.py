@@ -11,6 +11,7 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `cold_start`: startup time of three nodes
 - `scheduling`: scheduler CPU time
 - `commands`, `shell`: latency of the command-line tools and of `crm`
+- `crm_mon`: cost of a key press and of idling in the full-screen display (Pacekeeper only)
 - `apply`: applying an unchanged file, compared with crmsh's `load update`
 - `cib_writes`: CIB write and query performance (Pacekeeper only)
 - `many`, `nodes`, `remote_nodes`: scaling with many resources, members and remote nodes

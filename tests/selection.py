@@ -47,6 +47,7 @@ MEDIUM = (
     "unit/cib/test_posix_pattern.py", "unit/cib/test_upgrade.py", "unit/console/test_acting.py",
     "unit/console/test_draft_api.py", "unit/console/test_emergencies.py", "unit/console/test_live.py",
     "unit/console/test_pages.py", "unit/console/test_simulator.py", "unit/console/test_status_page.py",
+    "unit/console/test_terminal.py",
     "unit/crmd/membership/test_many_members.py", "unit/crmd/clients/test_remote_clients.py",
     "unit/crmsh/configuration/test_constraint_retargeting.py", "unit/crmsh/configuration/test_editor_temp_files.py",
     "unit/crmsh/cluster/test_fencing_answers.py", "unit/crmsh/framework/test_help_texts.py",
