@@ -60,10 +60,10 @@ def all_findings(
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:
     """Yield a finding for each CIB that was recently discarded because it conflicted with another partition's CIB.
 
-    A user's change may have been lost with it.
+    A user's change may have been lost with it. Edits of cib.xml on a running node have their own finding.
     """
     summary = "a conflicting configuration was discarded, and a copy is saved on this node"
     advice = advise("List the discarded configurations", "crm cib divergences")
     for each in kept:
-        if now - each.kept_at < REMEMBERED_S and not each.is_empty:
+        if now - each.kept_at < REMEMBERED_S and not each.is_empty and not each.edit:
             yield Finding.of(RISK, "configuration.diverged", summary, each.reason, remedy=advice, last=each.kept_at)

@@ -123,3 +123,4 @@ def test_a_note_is_merged_with_a_finding_by_its_topic(text: str, topics: tuple[T
 def test_an_empty_configuration_that_was_set_aside_is_no_risk() -> None:
     kept = Divergence("kept-1.xml", (0, 1, 0), "", "it was replaced", 100)
     assert codes(list(about_divergences([kept, replace(kept, is_empty=True)], 100))) == ["configuration.diverged"]
+    assert not list(about_divergences([replace(kept, edit="pending"), replace(kept, edit="closed")], 100))
