@@ -49,6 +49,7 @@ NOT_SWEPT = {
         *names("script", "run json"),
         "assist template",
         "cib apply-edit",
+        "configure recover",
         "template apply",
     },
     "It replaces the configuration by a saved one, as the step restore does.": {
