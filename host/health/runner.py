@@ -82,7 +82,7 @@ def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[
     if backend.live:
         with suppress(ClientError):
             kept = backend.client().divergences()
-            live = [*live, *about_divergences((each for each in kept if not each.edit), int(time.time()))]
+            live = [*live, *about_divergences(kept, int(time.time()))]
             # The notice is missing without a DC, or if the DC runs an earlier release.
             has_notice = any(topic.code == CIB_EDIT for topic in status.topics.values())
             if not has_notice and any(each.edit == "pending" for each in kept):
