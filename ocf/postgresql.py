@@ -89,12 +89,14 @@ def _is_supervised(instance: Instance) -> bool:
                 return False
         memory.is_started, memory.is_promoted, memory.token = True, is_primary, ""
     memory.expects_server = True
+    instance.check_same_server()
     return memory.is_promoted == is_primary
 
 
 def _monitor(instance: Instance) -> Exit:
     if not instance.call.is_probe:
         return _maintain(instance)
+    instance.check_same_server()  # A probe follows maintenance, whereas a recurring monitor finds a crash at once.
     role = _role(instance)
     # Without a score, a location constraint would make the scheduler demote the primary in favour of this node.
     if role is Exit.NOT_RUNNING and instance.cluster.refresh() and instance.node not in instance.cluster.reports:

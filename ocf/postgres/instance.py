@@ -38,6 +38,8 @@ class Memory(Struct, omit_defaults=True):
     is_promoted: bool = False
     expects_server: bool = False
     """False while the agent itself keeps the server down, for example during a clone."""
+    postmaster: Process | None = None
+    """The server under which the token is valid."""
     token: str = ""
     fingerprint: int = 0
     """The data directory's fingerprint when the agent last stopped the server."""
@@ -142,8 +144,11 @@ class Instance:
         self.notes.clear()
 
     def check_stopped_data(self) -> None:
-        """End the token if the data directory has changed since the agent stopped the server."""
-        if (fingerprint := self.data.fingerprint()) != self.memory.fingerprint:
+        """End the token if the data directory is gone, or has changed since the agent stopped the server."""
+        fingerprint, record = self.data.fingerprint(), self.cluster.record
+        is_holder = record is not None and record.vouches_for(self.node, self.memory.token)
+        has_lost_data = is_holder and record is not None and record.system_id != self.data.system_id()
+        if fingerprint != self.memory.fingerprint or has_lost_data:
             self.memory.fingerprint = fingerprint
             self.renew_token()
 
@@ -158,9 +163,20 @@ class Instance:
         self.memory.own_hba = self.config.find_own_hba()
         if not self.config.hba.exists():  # Only a running server can check the `hba` parameter.
             self.installation.write(self.config.hba, self.config.hba_text(self.memory.own_hba, ""))
+        self.launch()
+
+    def launch(self) -> None:
+        """Start the server with its current configuration files."""
         self.memory.expects_server, self.memory.waiting_at = True, {}
         self.save()
         self.server.launch()
+        self.memory.postmaster = self.server.postmaster()
+
+    def check_same_server(self) -> None:
+        """End the token if the server was stopped or restarted by hand, because its data may have been restored."""
+        if self.memory.expects_server and (postmaster := self.server.postmaster()) != self.memory.postmaster:
+            self.memory.postmaster = postmaster
+            self.renew_token()
 
     def stop_server(self) -> None:
         """Stop the server, so that it can only start again as a standby. Raises AgentError."""

@@ -29,14 +29,17 @@ _LEAVING_S = 10.0
 def promote(instance: Instance) -> None:
     """Make the instance the primary. Raise AgentError unless it is known to hold every acknowledged commit."""
     memory, server = instance.memory, instance.server
-    if not memory.expects_server:
+    if not server.postmaster():
+        instance.stop_server()
+        instance.refresh()
         instance.check_stopped_data()
+    instance.check_same_server()
     instance.data.set_lineage(_record_promotion(instance).lineage)
     _leave_recovery(instance)
     if instance.config.has_raised_limits():  # Only a primary can start with lower values.
         server.stop(instance.remaining_s / 2)
         instance.adjust_limits({})
-        server.launch()
+        instance.launch()
     server.wait_until_ready(instance.remaining_s)
     if not server.postmaster():
         fail(Exit.GENERIC, server.exit_reason())

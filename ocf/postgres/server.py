@@ -61,16 +61,19 @@ class Server:
         return find_processes(self._owns)
 
     def _owns(self, pid: int) -> bool:
+        if os.path.basename(processes.program_of(pid)) != "postgres":
+            return False
         with suppress(OSError):
-            is_server = os.path.basename(processes.program_of(pid)) == "postgres"
-            return is_server and os.readlink(f"/proc/{pid}/cwd").removesuffix(" (deleted)") == str(
-                self._pid_file.parent
-            )
-        return False
+            if os.readlink(f"/proc/{pid}/cwd").removesuffix(" (deleted)") == str(self._installation.pgdata):
+                return True
+        return self._has_config_option(pid)  # The directory may have been renamed under a running server.
 
     def uses_generated_config(self) -> bool:
         """Return whether the running server was started with the agent's configuration."""
-        return self._config_option in process_file(processes.pid_in(self._pid_file), "cmdline").split("\0")
+        return self._has_config_option(processes.pid_in(self._pid_file))
+
+    def _has_config_option(self, pid: int) -> bool:
+        return self._config_option in process_file(pid, "cmdline").split("\0")
 
     def is_ready(self) -> bool:
         """Return whether the server has begun to accept connections."""

@@ -13,7 +13,7 @@ pytestmark = [
     pytest.mark.skipif(bool(missing()), reason=missing() or "-"),
     pytest.mark.timeout(1800),
 ]
-PGDATA = "/var/lib/postgresql/db"
+PGDATA = "$(crm_resource -r db -g pgdata)"
 
 
 @pytest.fixture
@@ -68,7 +68,7 @@ def test_settings_reach_all_nodes_in_a_safe_order(database):
     set_parameter(database, "hba", f"{HBA_RULE}; host all all all guess")
     wait_for_note(database, "node2", 'invalid value for parameter "work_mem"')
     wait_for_note(database, "node2", 'invalid authentication method "guess"')
-    set_parameter(database, "replication_password", "it's:another\\secret")
+    database.lab["node1"].run(["crm", "resource", "secret", "db", "set", "replication_password", "it's:a\\secret"])
     database.clients.query("node1", "alter system set max_wal_senders = 20")
     shell(database, "node1", "crm resource restart dbs")
     wait_for_value(database, "node2", "show max_wal_senders", "20")
@@ -79,7 +79,7 @@ def test_settings_reach_all_nodes_in_a_safe_order(database):
 def test_clone_spares_other_data_checks_space_and_blocks_nothing(database):
     shell(database, "node2", f"""
         crm -w node standby node2; cp -a /var/lib/postgresql/*/main /run/other
-        mount -t tmpfs -o size=70m,uid=postgres small /var/lib/postgresql; mv /run/other {PGDATA}""")  # fmt: skip
+        mount -t tmpfs -o size=70m,uid=postgres small $(dirname {PGDATA}); mv /run/other {PGDATA}""")  # fmt: skip
     checksum = f"tar -c {PGDATA} | cksum"
     before = shell(database, "node2", f"{checksum}; crm node online node2 >&2")
     wait_for_note(database, "node2", "holds another database")
@@ -92,9 +92,9 @@ def test_clone_spares_other_data_checks_space_and_blocks_nothing(database):
         for program in /usr/lib/postgresql/*/bin/pg_basebackup; do
             cp $program $program.real; echo 'exec $0.real $(cat /run/rate) "$@"' >$program
         done
-        echo --max-rate=32k >/run/rate; mount -o remount,size=500m /var/lib/postgresql""")  # fmt: skip
+        echo --max-rate=32k >/run/rate; mount -o remount,size=500m small""")  # fmt: skip
     wait_for_note(database, "node2", "% of ")
-    shell(database, "node2", ": >/run/rate; crm -w resource restart ip; crm -w node standby node2")
+    shell(database, "node2", ": >/run/rate; crm -w resource restart db-vip; crm -w node standby node2")
     assert "pg_basebackup" not in shell(database, "node2", "ps -e")
     shell(database, "node2", "crm node online node2")
     assert_recovers_without_failures(database)
@@ -129,3 +129,18 @@ def test_outdated_standby_is_promoted_only_by_force(database):
     assert database.wait_until_redundant() == "node2"
     assert database.lost_rows
     assert len(shell(database, "node1", f"ls {PGDATA}.old-*/PG_VERSION").split()) == 1
+
+
+def test_primary_whose_data_was_deleted_or_replaced_is_not_promoted_again(database):
+    shell(database, "node1", f"mv {PGDATA} {PGDATA}.gone")
+    wait_for_value(database, "node2", "select pg_is_in_recovery()", "f")
+    assert database.wait_until_redundant() == "node2"
+
+    shell(database, "node2", f"cd /; runuser -u postgres -- pg_basebackup -c fast -D {PGDATA}.backup")
+    database.clients.wait_for_writes()
+    shell(database, "node2", f"""
+        crm -w resource maintenance dbs on
+        kill -INT $(head -1 {PGDATA}/postmaster.pid); while [ -e {PGDATA}/postmaster.pid ]; do sleep 0.1; done
+        rm -r {PGDATA}; mv {PGDATA}.backup {PGDATA}; crm resource maintenance dbs off""")  # fmt: skip
+    assert database.wait_until_redundant() == "node1"
+    assert not database.violations()
