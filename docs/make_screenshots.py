@@ -22,7 +22,7 @@ SCREENSHOTS = (
     ("console-well.png", HEALTHY, "/", "header", "details.well"),
     ("console-broken.png", monitored(SICK), "/", "header", ".trouble"),
     ("console-graph.png", SHOP, "/graph", "h1", ".graphs"),
-    ("console-availability.png", SHOP, "/history/incidents", "h2", "figure:last-of-type"),
+    ("console-availability.png", SHOP, "/history/incidents", "h1", "figure:last-of-type"),
 )
 """For each image: its file, CIB and page, and selectors for the first and last element to include."""
 PADDING = 10

@@ -7,15 +7,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from graphlib import CycleError, TopologicalSorter
-from itertools import pairwise
-from typing import Literal
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from cib.tree.xml import Element
-from cib.values.scalars import is_false, score_or
+from cib.values.scalars import score_or
 from console.cluster_snapshot import Snapshot
+from console.view_models.constraint_edges import ConstraintEdges, GraphEdge
 from console.view_models.resources import Row, rows, unloaded_row
 from manage.configuration.resource_references import constraints_of, references_of
 from manage.configuration.sections import kind_of
@@ -25,40 +24,25 @@ BOXES_MAX = 200
 COMPONENT_BOXES_MAX = 40
 COMPONENT_CONSTRAINTS_MAX = 80
 COMPONENT_EDGES_MAX = 120
-EdgeKind = Literal["order", "colocation", "anti-colocation", "set"]
 
 
 class GraphBox(Struct):
-    """A box in the constraint diagram. It represents a resource, a tag or a constraint with resource sets."""
+    """A box in the constraint diagram. It represents a top-level resource, a tag or a resource set."""
 
     name: str
     kind: str
-    top: str
-    """The enclosing group, or the box's own name."""
     row: Row | None = None
+    members: list[Row] = field(default_factory=list)
+    """The members of a group."""
+    is_match: bool = False
+    """Whether the filter selects this box. Only such a group lists its members."""
     notes: list[str] = field(default_factory=list)
-    """Labels for the location and ticket constraints of the resource."""
+    """Labels for the constraints that an arrow cannot express: locations, tickets and roles."""
     constraints: list[Element] = field(default_factory=list)
 
 
-class GraphEdge(Struct, frozen=True):
-    """An arrow in the constraint diagram.
-
-    For an order constraint, it points from the earlier to the later resource. For a colocation, it points from the
-    dependent resource to its primary.
-    """
-
-    constraint: str
-    kind: EdgeKind
-    source: str
-    target: str
-
-
 class GraphComponent(Struct, frozen=True):
-    """A connected part of the constraint diagram: boxes linked by constraints or group membership.
-
-    They are listed in start order, if one is defined.
-    """
+    """A connected part of the constraint diagram."""
 
     boxes: list[GraphBox]
     edges: list[GraphEdge]
@@ -75,19 +59,20 @@ class ResourceGraph(Struct, frozen=True):
 
 
 def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
-    """Build the constraint diagram for the resources whose name contains `text`, and everything connected to them.
-
-    If a connected part is too large, the resources nearest to the match are kept.
-    """
-    boxes, edges = _read_graph(snapshot)
+    """Build the constraint diagram. `text` limits it to the matching resources and their direct neighbours."""
+    boxes, edges, owners = _read_graph(snapshot)
     formatted = formatter_for(snapshot.copy)
+    matches = _matches(owners, text) if text else list(boxes)
+    if text:
+        for name in matches:
+            boxes[name].is_match = True
+        edges = _edges_near(set(matches), boxes, edges)
     neighbours: dict[str, list[str]] = defaultdict(list)
-    for one, other in (*((box.name, box.top) for box in boxes.values()), *((e.source, e.target) for e in edges)):
-        neighbours[one].append(other)
-        neighbours[other].append(one)
-    matches = (name for name in boxes if text.lower() in name.lower())
+    for edge in edges:
+        neighbours[edge.source].append(edge.target)
+        neighbours[edge.target].append(edge.source)
     components, visited, room, omitted = list[GraphComponent](), set[str](), BOXES_MAX, 0
-    for start in sorted(matches, key=lambda name: (name != text, not boxes[name].constraints)):
+    for start in sorted(matches, key=lambda name: not neighbours[name]):
         if start in visited:
             continue
         names = _breadth_first(start, neighbours, visited)
@@ -100,6 +85,23 @@ def resource_graph(snapshot: Snapshot, text: str = "") -> ResourceGraph:
         links = [edge for edge in edges if edge.source in included and edge.target in included]
         components.append(_component(formatted, members, links, is_truncated=len(names) > len(included)))
     return ResourceGraph(components, omitted)
+
+
+def _matches(owners: Mapping[str, str], text: str) -> list[str]:
+    """Return the box of the resource named `text`, or else the boxes of all resources whose name contains it."""
+    if text in owners:
+        return [owners[text]]
+    return list(dict.fromkeys(box for name, box in owners.items() if text.lower() in name.lower()))
+
+
+def _edges_near(names: set[str], boxes: Mapping[str, GraphBox], edges: list[GraphEdge]) -> list[GraphEdge]:
+    """Return the arrows that touch the named boxes, or a resource set to which those boxes are connected."""
+
+    def touching(chosen: set[str]) -> list[GraphEdge]:
+        return [edge for edge in edges if edge.source in chosen or edge.target in chosen]
+
+    sets = {name for edge in touching(names) for name in (edge.source, edge.target) if boxes[name].row is None}
+    return touching(names | sets)
 
 
 def _breadth_first(start: str, neighbours: Mapping[str, list[str]], visited: set[str]) -> list[str]:
@@ -117,55 +119,45 @@ def _component(
 ) -> GraphComponent:
     constraints = list(dict.fromkeys(each for box in boxes for each in box.constraints))
     return GraphComponent(
-        _in_start_order(boxes, edges),
+        boxes,
         edges[:COMPONENT_EDGES_MAX],
         formatted(constraints[:COMPONENT_CONSTRAINTS_MAX]),
         is_truncated or len(edges) > COMPONENT_EDGES_MAX or len(constraints) > COMPONENT_CONSTRAINTS_MAX,
     )
 
 
-def _in_start_order(boxes: list[GraphBox], edges: list[GraphEdge]) -> list[GraphBox]:
-    """Sort the diagram's boxes into start order, keeping groups together.
-
-    If the order constraints form a loop, keep the order of the configuration.
-    """
-    tops = {box.name: box.top for box in boxes}
-    sorter: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(tops.values(), ()))
-    for edge in edges:
-        if edge.kind == "order" and tops[edge.source] != tops[edge.target]:
-            sorter.add(tops[edge.target], tops[edge.source])
-    try:
-        ordered = list(sorter.static_order())
-    except CycleError:
-        return boxes
-    return sorted(boxes, key=lambda box: ordered.index(box.top))
-
-
-def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge]]:
-    boxes, edges, top = dict[str, GraphBox](), list[GraphEdge](), ""
-    for row in _configured_rows(snapshot.copy.root) if snapshot.is_outline else rows(snapshot.listing):
-        top = top if row.depth else row.id
-        boxes[row.id] = GraphBox(row.id, row.kind, top, row)
-    root = snapshot.copy.root
-    # A clone or bundle has one box, which also stands for the resources inside it.
+def _read_graph(snapshot: Snapshot) -> tuple[dict[str, GraphBox], list[GraphEdge], dict[str, str]]:
+    """Return all boxes and arrows, and the name of the box that represents each resource."""
+    boxes, edges, top, root = dict[str, GraphBox](), list[GraphEdge](), "", snapshot.copy.root
+    for row in _configured_rows(root) if snapshot.is_outline else rows(snapshot.listing):
+        if row.depth:
+            boxes[top].members.append(row)
+        else:
+            top, boxes[row.id] = row.id, GraphBox(row.id, row.kind, row)
     owners = {
         inner.get("id", ""): outer.get("id", "")
-        for outer in root.iter("clone", "master", "bundle")
+        for section in root.iter("resources")
+        for outer in section
+        if outer.get("id") in boxes
         for inner in outer.iter("primitive", "group")
     }
     kinds = {each.get("id", ""): str(each.tag) for each in root.iter("tag", "template")}
     for constraint in constraints_of(root):
-        names = [owners.get(each.name, each.name) for each in references_of(constraint)]
-        links = list(_edges(constraint, names))
-        if not names or any(edge.kind == "set" for edge in links):
-            names.append(constraint.get("id", ""))
-            kinds[names[-1]] = f"{kind_of(constraint)} constraint"
-        for name in dict.fromkeys(names):
-            box = boxes.setdefault(name, GraphBox(name, kinds.get(name, "unknown or hidden"), name))
+        names = [each.name for each in references_of(constraint)]
+        drawn = ConstraintEdges(constraint, names)
+        extra = drawn.junctions if names else {constraint.get("id", ""): f"{kind_of(constraint)} constraint"}
+        kinds |= extra
+        for name in dict.fromkeys(owners.get(name, name) for name in (*names, *extra)):
+            box = boxes.setdefault(name, GraphBox(name, kinds.get(name, "unknown or hidden")))
             box.constraints.append(constraint)
-            box.notes.extend(_notes(constraint))
-        edges += links
-    return boxes, edges
+            subject = constraint.get("rsc", name)
+            if owners.get(subject, subject) == name:
+                box.notes.extend(_notes(constraint))
+        for edge in drawn.edges:
+            source, target = owners.get(edge.source, edge.source), owners.get(edge.target, edge.target)
+            if source != target and source in boxes and target in boxes:
+                edges.append(replace(edge, source=source, target=target))
+    return boxes, edges, {name: name for name in boxes} | owners
 
 
 def _configured_rows(root: Element) -> Iterator[Row]:
@@ -177,30 +169,12 @@ def _configured_rows(root: Element) -> Iterator[Row]:
                 yield unloaded_row(member.get("id", ""), "primitive", 1)
 
 
-def _edges(constraint: Element, names: list[str]) -> Iterator[GraphEdge]:
-    """Yield the diagram's arrows for one order or colocation constraint.
-
-    If the constraint has two resources or one simple sequence, the arrows connect the resources directly. A constraint
-    with more complex resource sets gets its own box, and the arrows connect each resource to that box.
-    """
-    identifier, sets = constraint.get("id", ""), constraint.findall("resource_set")
-    if constraint.tag == "rsc_order" and all(map(_is_sequence, (constraint, *sets))):
-        yield from (GraphEdge(identifier, "order", *pair) for pair in pairwise(names))
-    elif constraint.tag == "rsc_colocation" and not sets:
-        kind: EdgeKind = "anti-colocation" if score_or(constraint.get("score", "0")) < 0 else "colocation"
-        yield from (GraphEdge(identifier, kind, *pair) for pair in pairwise(names))
-    elif constraint.tag in ("rsc_order", "rsc_colocation"):
-        yield from (GraphEdge(identifier, "set", identifier, name) for name in names)
-
-
-def _is_sequence(element: Element) -> bool:
-    is_unordered = is_false(element.get("sequential")) or is_false(element.get("require-all"))
-    return not is_unordered and element.get("kind") != "Serialize"
-
-
 def _notes(constraint: Element) -> Iterator[str]:
     if constraint.tag == "rsc_ticket":
         yield f"Ticket: {constraint.get('ticket', '')}"
+    elif (wanted := constraint.get("with-rsc-role", "Started")) != "Started":
+        verb = "Avoids" if score_or(constraint.get("score", "0")) < 0 else "With"
+        yield f"{verb} {constraint.get('with-rsc')}:{wanted}"
     elif constraint.tag == "rsc_location":
         node, role = constraint.get("node"), constraint.get("role", "Started")
         label = "Location" if role == "Started" else f"{role} role"

@@ -38,6 +38,7 @@ Corosync, which cluster filesystems need.
 
 Its Python dependencies are bundled unchanged. Their licences
 are in the *.dist-info directories in /usr/lib/pacekeeper/packaged.
+The dual-licensed grandalf is distributed under the Eclipse Public License 1.0.
 
 %install
 mkdir -p "%{buildroot}"
