@@ -67,7 +67,8 @@ def _labels(box: GraphBox) -> Iterator[str]:
     if (row := box.row) is None:
         yield box.kind
     else:
-        yield f"{row.state} on {row.where}" if row.where else row.state
+        where = row.where.replace(" (", "\N{NO-BREAK SPACE}(")  # Keep a role on the same line as its node.
+        yield f"{row.state} on {where}" if where else row.state
         if row.kind != "primitive":
             yield f"Group of {len(box.members)}" if box.members else row.kind.capitalize()
         members = [
