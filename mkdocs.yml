@@ -23,7 +23,7 @@ nav:
   - Fencing (STONITH): [fencing.md, sbd.md]
   - Resources: [resources.md, constraints.md, failures.md, cib-xml.md, remote-nodes.md, bundles.md, live-migration.md, geo-clusters.md]
   - Recipes: [web-server.md, nfs.md, drbd.md, databases.md, cluster-filesystems.md, load-balancers.md, clouds.md]
-  - Administration: [crm.md, console.md, maintenance.md, rolling-restart.md, nodes.md, node-options.md, upgrade.md, backup.md, remote-administration.md]
+  - Administration: [crm.md, crm-mon.md, console.md, maintenance.md, rolling-restart.md, nodes.md, node-options.md, upgrade.md, backup.md, remote-administration.md]
   - Automation: [apply.md, scripting.md, unattended-setup.md, ansible.md]
   - Testing: [drill.md, random-drill.md, live-drill.md]
   - Monitoring: [health.md, failover-readiness.md, logging.md, alerts.md, metrics.md, incidents.md]

@@ -49,19 +49,20 @@ def styled(line: str) -> Text:
     return Text.from_ansi(coloured(line.expandtabs(8)))
 
 
-def picture(lines: list[str]) -> str:
+def terminal_svg(lines: list[Text], width: int, title: str, identifier: str) -> str:
     """Return an SVG that uses only the viewer's local fonts."""
-    console = Console(record=True, width=WIDTH, file=io.StringIO(), force_terminal=True, legacy_windows=False)
-    for line in shown(lines):
-        console.print(styled(line), soft_wrap=False)
-    svg = console.export_svg(title="Failover and failback", unique_id="demo")
+    console = Console(record=True, width=width, file=io.StringIO(), force_terminal=True, legacy_windows=False)
+    for line in lines:
+        console.print(line, soft_wrap=False)
+    svg = console.export_svg(title=title, unique_id=identifier)
     return re.sub(r"@font-face \{.*?\}\s*", "", svg, flags=re.DOTALL).replace("Fira Code", "DejaVu Sans Mono")
 
 
 def main() -> int:
     """Convert the saved demo output to an SVG file."""
     source, target = sys.argv[1:]
-    Path(target).write_text(picture(Path(source).read_text().splitlines()))
+    lines = [styled(line) for line in shown(Path(source).read_text().splitlines())]
+    Path(target).write_text(terminal_svg(lines, WIDTH, "Failover and failback", "demo"))
     return 0
 
 
