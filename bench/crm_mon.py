@@ -2,7 +2,7 @@
 
 usage: python -m bench.crm_mon [--resources N] [--idle SECONDS]
 
-crm_mon runs on a pseudo-terminal of 160x50, on one of two real nodes. The reference is `crm_mon -1` on the same node,
+crm_mon runs on a pseudo-terminal of 160x50, in a real one-node cluster. The reference is `crm_mon -1`,
 including its share of the tool server. The keys that open a page compute it in a background thread.
 """
 
@@ -13,12 +13,11 @@ from pathlib import Path
 
 import pexpect
 
+from bench import service
 from bench.commands import CALLS, calls, processor_s, start_tool_server
-from bench.many import LIMIT_MS, PROVIDERS, dummies, start_empty
-from bench.pacekeeper_cluster import Ours
+from bench.many import LIMIT_MS, PROVIDERS, dummies
+from bench.pacekeeper_cluster import EXAMPLE, Ours
 from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
-from cib.requests import Request
-from crmd.client import Client
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
 
@@ -36,6 +35,8 @@ KEYS = (
 )
 """The label and the keys of each row. Keys without a label only lead to the next view."""
 QUIET_S = 0.1
+HA_CF = "logfile /var/log/ha-log\nkeepalive 1\ndeadtime 10\nbcast eth0\nnode node1\n"
+NO_PROBES = '<nvpair id="no-probes" name="enable-startup-probes" value="false"/>'
 
 
 def main() -> int:
@@ -49,13 +50,14 @@ def main() -> int:
     if reason := available():
         print_line(f"skipped: {reason}")
         return 0
-    with Lab.create(["node1", "node2"]) as lab:
-        start_empty(Ours(lab))
+    with Lab.create(["node1"]) as lab:
+        cluster = Ours(lab)
+        lab.write_cluster_files(HA_CF, (EXAMPLE / "authkeys").read_text())
         # Successful monitors do not change the CIB, so frequent ones would only disturb the measurement.
         xml = dummies(options.resources, PROVIDERS["ours"]).replace('interval="10s"', 'interval="1h"')
-        with Client.connect(lab["node1"].directories()) as client:
-            client.apply([Request("replace", section="resources", xml=xml.encode())])
-            client.wait_idle(LIMIT_MS)
+        cluster.boot("node1", service.document(ids={"1": "node1"}, body=xml, more_options=NO_PROBES))
+        cluster.start(["node1"])
+        cluster.settle("node1", online=1, timeout_s=LIMIT_MS / 1000)
         _measure(lab["node1"], options.idle)
     return 0
 
@@ -73,7 +75,7 @@ def _measure(node: Node, idle_s: int) -> None:
     program, *arguments = node.command(["crm_mon"])
     environment = {**node.environment(), "TERM": "xterm"}
     with pexpect.spawn(program, arguments, env=environment, dimensions=(50, 160), timeout=600) as terminal:
-        terminal.expect("ready:|not checked|BLOCKED")  # The DC's first health check has arrived.
+        terminal.expect("running[^\n]*(pinned|BLOCKED)")  # The DC's first health check has arrived.
         pid = Path(f"/proc/{terminal.pid}/task/{terminal.pid}/children").read_text().strip()
 
         def used_ms() -> float:
