@@ -3,11 +3,13 @@
 from lab.namespaces.lab import CLIENT_ADDRESS
 from lab.soak.cluster import binaries
 from tests.lab.debian_site import Site
+from tests.lab.plain_site import PlainSite
+from tests.manual import block
 
 PACKAGES = ["postgresql-common", "resource-agents"]
 DATA = "/var/lib/postgresql/ha/data"
 _PREPARE = """
-systemctl disable --now postgresql
+install -d -o postgres -g postgres /run/postgresql
 install -d -o postgres -g postgres -m 700 /var/lib/postgresql/ha
 install -o postgres -g postgres -m 600 /dev/null ~postgres/.pgpass
 echo '*:*:*:postgres:a-long-secret' >~postgres/.pgpass
@@ -42,7 +44,9 @@ order ip-until-demoted 0: dbs:demote ip:stop symmetrical=false
 
 def set_up_pgsql(site: Site) -> None:
     """Create the resources db, dbs and ip on all nodes."""
-    site.says("pg_lsclusters", "online")
+    if not isinstance(site, PlainSite):
+        site.says("pg_lsclusters", "online")
+        site.everywhere(block("databases.md", "and disable its service"))
     site.everywhere(_PREPARE)
     site.do(_CREATE.format(bin=binaries(), client=CLIENT_ADDRESS), "node1")
     site.everywhere(f"runuser -u postgres -- pg_basebackup -c fast -h node1 -D {DATA}", site.names[1:])

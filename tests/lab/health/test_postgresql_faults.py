@@ -8,11 +8,11 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.postgresql.cluster import Database, cluster, missing
+from lab.postgresql.cluster import Database, missing
 from lab.postgresql.machines import Firewall
 from lab.soak.cluster import binaries
-from tests.lab import debian_site
-from tests.lab.pgsql_agent import DATA, PACKAGES, set_up_pgsql
+from tests.lab.pgsql_agent import DATA, set_up_pgsql
+from tests.lab.plain_site import plain_pair
 from tests.lab.services.test_replicated_databases import OTHER, Rows, promoted
 
 WATCHED = ("manage/replication", "host/health/database_replication.py", "host/health/postgresql_advice.py")
@@ -75,7 +75,7 @@ class Pair:
 
 
 def test_five_faults_with_the_pgsql_agent() -> None:
-    with debian_site.cluster(packages=PACKAGES) as site:
+    with plain_pair() as site:
         set_up_pgsql(site)
         pair, rows = Pair(site.lab, promoted(site, "dbs")), Rows(site)
         pair.is_healthy()
@@ -108,9 +108,9 @@ def test_five_faults_with_the_pgsql_agent() -> None:
 
 
 def test_the_faults_that_pacekeepers_agent_cannot_repair() -> None:
-    with cluster(2) as lab, closing(Database(lab)) as database:
+    with plain_pair() as site, closing(Database(site.lab)) as database:
         database.create(mode="strict")
-        pair = Pair(lab, database.wait_until_redundant())
+        pair = Pair(site.lab, database.wait_until_redundant())
         pair.is_healthy()
         assert "  in sync" in pair.crm(f"cluster drill {pair.primary}")
         pair.pause_replay()

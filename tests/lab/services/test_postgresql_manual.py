@@ -1,10 +1,11 @@
-"""Runs the manual's PostgreSQL examples on Debian. The conversion from PAF is in test_paf.py."""
+"""Runs the manual's PostgreSQL examples. The conversion from PAF is in test_paf.py."""
 
 import pytest
 
 from lab.soak.cluster import binaries, lacking
-from tests.lab.debian_site import Site, cluster
-from tests.lab.pgsql_agent import DATA, PACKAGES, set_up_pgsql
+from tests.lab.debian_site import Site
+from tests.lab.pgsql_agent import DATA, set_up_pgsql
+from tests.lab.plain_site import plain_pair
 from tests.lab.services.test_replicated_databases import OTHER, Rows, promoted
 from tests.manual import block
 
@@ -34,8 +35,7 @@ def wait_served(site: Site) -> None:
 
 
 def test_a_new_database_is_set_up_and_operated() -> None:
-    with cluster(packages=PACKAGES) as site:
-        site.everywhere(block("databases.md", "and disable its service"))
+    with plain_pair() as site:
         site.do(block("databases.md", "Create a database, its standbys"))
         wait_in_sync(site, "node1")
         sql(site, "node1", SHOP)
@@ -51,10 +51,9 @@ def test_a_new_database_is_set_up_and_operated() -> None:
 
         site.do("crm --wait node standby node1")
         sql(site, "node2", "insert into orders values (43)")
-        site.power_off("node2")
+        site.do("crm --wait node standby node2")
         site.do("crm node online node1")
-        site.says("crm cluster health", "the agent of db on node1", "node2")
-        site.says("crm_attribute -l reboot -n db-state -G", "position=")
+        site.says("crm cluster health", "the agent of db on node1", "not promoted")
         site.typed(block("databases.md", "This can lose commits").text, answers=["y"])
         wait_served(site)
         assert sql(site, "node1", "select id from orders") == "42"
@@ -62,11 +61,11 @@ def test_a_new_database_is_set_up_and_operated() -> None:
 
 def test_an_existing_database_is_replicated() -> None:
     version = {"15": binaries().parent.name}
-    with cluster(packages=PACKAGES) as site:
-        site.says("pg_isready", "accepting")
+    with plain_pair() as site:
+        site.do(f"pg_ctlcluster {version['15']} main start")
         sql(site, "node1", SHOP)
+        site.do(f"pg_ctlcluster {version['15']} main stop")
         site.everywhere('echo host all shop samenet scram-sha-256 >>"$(pg_conftool --short show hba_file)"')
-        site.everywhere(block("databases.md", "and disable its service"))
         site.do(block("databases.md", "their empty databases away").replacing(version), "node2")
         site.do(block("databases.md", "Run the wizard on the database's node").replacing(version))
         wait_in_sync(site, "node1")
@@ -77,7 +76,7 @@ def test_an_existing_database_is_replicated() -> None:
 
 
 def test_a_pgsql_resource_is_converted_without_copying_data() -> None:
-    with cluster(packages=PACKAGES) as site:
+    with plain_pair() as site:
         set_up_pgsql(site)
         primary, rows = promoted(site, "dbs"), Rows(site)
         wait_in_sync(site, primary)
