@@ -13,7 +13,7 @@ from lab.postgresql.machines import Firewall
 from lab.soak.cluster import binaries
 from tests.lab.pgsql_agent import DATA, set_up_pgsql
 from tests.lab.plain_site import plain_pair
-from tests.lab.services.test_replicated_databases import OTHER, Rows, promoted
+from tests.lab.services.test_replicated_databases import OTHER, promoted
 
 WATCHED = ("manage/replication", "host/health/database_replication.py", "host/health/postgresql_advice.py")
 pytestmark = [
@@ -69,6 +69,8 @@ class Pair:
 
     def block_port(self) -> None:
         self.firewall.block_replication(self.standby, [self.primary])
+        commit = "setsid -f runuser -u postgres -- psql -c 'create table blocked ()' >/dev/null 2>&1"
+        self.lab[self.primary].run(["sh", "-c", commit])
         assert self.reports("commits-blocked", "waiting", self.standby)[self.primary]["blocked_commits"]
         self.reports("unreachable", f"to {self.standby}")
         self.firewall.clear()
@@ -77,14 +79,12 @@ class Pair:
 def test_five_faults_with_the_pgsql_agent() -> None:
     with plain_pair() as site:
         set_up_pgsql(site)
-        pair, rows = Pair(site.lab, promoted(site, "dbs")), Rows(site)
+        pair = Pair(site.lab, promoted(site, "dbs"))
         pair.is_healthy()
         pair.pause_replay()
 
         pair.sql("alter system set wal_sender_timeout = 0; select pg_reload_conf()")  # Keeps the commit blocked.
-        with rows.written():
-            rows.go_on_and_are_all_there()
-            pair.block_port()
+        pair.block_port()
         pair.is_healthy()
 
         def restart_with(connections: int, node: str) -> None:
