@@ -19,6 +19,8 @@ from ocf.postgres.sync_rules import Mode
 _START_S = 10.0
 """How long a start waits for the server. A longer recovery continues in the background."""
 _START_POLL_S = 0.2
+_HANDOVER_S = 5.0
+"""How long standbys skip their full check during a switchover. A changed report would abort its transition."""
 
 
 def _start(instance: Instance) -> Exit:
@@ -141,6 +143,11 @@ def _notify(instance: Instance) -> Exit:
     call, memory = instance.call, instance.memory
     stopping = call.meta("notify_stop_uname").split()
     match call.meta("notify_type"), call.meta("notify_operation"):
+        case "pre", "demote" if not memory.is_promoted:
+            instance.mark_steady([], _HANDOVER_S)
+            return Exit.OK
+        case ("pre", "promote") | (_, "demote"):
+            return Exit.OK
         case _, "stop" if memory.is_promoted and instance.node not in stopping:
             memory.leaving = memory.leaving | dict.fromkeys(stopping, time.monotonic())
         case "post", "start" if not call.meta("notify_promote_uname").strip():
@@ -148,7 +155,9 @@ def _notify(instance: Instance) -> Exit:
         case "post", "promote" if call.text("mode") == Mode.STRICT:
             pass
         case _:
+            memory.steady = None
             return Exit.OK
+    memory.steady = None
     with suppress(AgentError):  # The next monitor reports the failure.
         _maintain(instance)
     return Exit.OK
@@ -182,7 +191,7 @@ def _handler(action: Callable[[Instance], Exit]) -> Handler:
         instance = Instance(call)
         if action is _monitor and not call.is_probe and instance.is_steady():
             return Exit.RUNNING_PROMOTED if instance.memory.is_promoted else Exit.OK
-        if call.meta("notify_type") != "pre" or call.meta("notify_operation") == "stop":
+        if action is not _notify:
             instance.memory.steady = None
         try:
             return action(instance)
