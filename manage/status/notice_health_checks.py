@@ -51,7 +51,7 @@ def about_pending_edit(node: str = "") -> Finding:
     """Return the finding for an edit of cib.xml on a running node, by default the local one."""
     summary = f"cib.xml was edited on {node or 'this node'}, but the edit is not applied"
     advice = advise("Review the edit", "crm cib apply-edit", on=node)
-    return Finding.of(RISK, "configuration.edited", summary, remedy=advice, node=node)
+    return Finding.of(RISK, "configuration.diverged", summary, remedy=advice, node=node)
 
 
 def topic_of(status: ClusterStatus, text: str) -> Topic:
