@@ -77,7 +77,7 @@ class Store:
         self._attempted = ""
         self._identity: tuple[int, int, int] | None = _NO_FILE
         """The last known identity of cib.xml. None disables the check for external edits."""
-        self._polled = self._identity
+        self._polled: tuple[int, int, int] | None = self._identity
         self._content = decision.document
         """The text of the version `_current`."""
         self._needs_rewrite = False

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import product
 
 from msgspec import Struct
 
@@ -108,10 +107,11 @@ def resolve_name(level: Level, word: str) -> str:
     if alias:
         return alias
     released = [name for name in names if (level.name, name) not in _ADDED_LATER]
-    for candidates, fits in product((released, names), (str.startswith, _is_subsequence)):
-        found = [known for known in candidates if fits(known, word) and not known.startswith("_")]
-        if len(found) == 1:
-            return found[0]
+    for candidates in (released, names):
+        for fits in (str.startswith, _is_subsequence):
+            found = [known for known in candidates if fits(known, word) and not known.startswith("_")]
+            if len(found) == 1:
+                return found[0]
     return ""
 
 
