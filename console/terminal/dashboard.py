@@ -16,10 +16,12 @@ from console.view_models.nodes import nodes
 from console.view_models.overview import overview
 from console.view_models.resources import Row, failures_by_resource, row_of
 from console.view_models.services import APPEARANCE
+from crmd.incidents.records import Incident
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, ResourceView
 from manage.status.service_text import clock
+from pengine.causes.incident_events import Code
 from pengine.explain.availability_types import Service
 
 SERVICE_COLUMNS = ("SERVICE", "STATE", "NODE", "FAILOVER", "DETAILS")
@@ -195,18 +197,27 @@ def recent_events(snapshot: Snapshot) -> list[Span]:
     return [Span(f"{time_of(snapshot, at)} {text}", style) for at, text, style in reversed(found)]
 
 
+def _has_recovered(incident: Incident) -> bool:
+    return bool(incident.outages) and all(each.back_at for each in incident.outages)
+
+
+def _began(incident: Incident) -> int:
+    """Return the time of an incident's first node loss, or else of its cause, in seconds since the epoch."""
+    return next((each.at for each in incident.steps if each.event.code == Code.NODE_LOST), incident.began) // 1000
+
+
 def _progress(snapshot: Snapshot, previous: Progress | None) -> Progress | None:
     status = snapshot.brief_status
     moving = [each for each in status.services if each.state == "changing" or each.awaited]
     if not moving and not status.activity:
         return None
     incidents = snapshot.contact.incidents if snapshot.contact else ()
-    ongoing = [each for each in incidents if not (each.ended or each.is_resting)]
+    ongoing = [each for each in incidents if not (each.ended or each.is_resting or _has_recovered(each))]
     label = previous.label if previous else "Change"
     if any(each.awaited for each in moving) or any(each.nodes and not each.is_planned for each in ongoing):
         label = "Failover"
     elif any(not each.is_planned for each in ongoing):
         label = "Recovery"
-    starts = [each.began // 1000 for each in ongoing] + [each.since for each in status.under_way if each.since]
+    starts = [_began(each) for each in ongoing] + [each.since for each in status.under_way if each.since]
     down = sum(not each.is_served and each.state not in ("off", "unknown") for each in status.services)
     return Progress(label, min([previous.began if previous else snapshot.at, *starts]), down)

@@ -16,6 +16,7 @@ from console.terminal.frame import Frame
 from console.terminal.navigation import Navigation
 from console.terminal.pacemaker_layout import TOGGLES, PacemakerLayout
 from console.terminal.text import printable, width_of, wrapped
+from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import ClusterState
 from manage.status.controller_status import ControllerStatus
 from manage.status.display_options import ShowOptions
@@ -68,6 +69,14 @@ def test_a_failover_shows_its_step_and_a_running_time():
     fencing = FencingView("n2", "reboot", next(each for each in FencingState if not each.is_over), *[""] * 5, 0, AT)
     text = Screen(LOST, [fencing]).press(now=AT + 7)
     assert "Failover in progress for 7 s: 2 services down\nStep: waiting for n2 to be fenced (7 s)" in text
+
+
+def test_the_elapsed_time_excludes_an_earlier_incident_that_is_still_open():
+    screen, moved, lost = Screen(LOST), (AT - 20) * 1000, (AT - 3) * 1000
+    move = Incident(["n1"], [Step(moved, "moved")], [Outage("web", moved, back_at=moved + 1000)])
+    loss = Incident(["n1"], [Step(lost, "n2 lost")], [Outage("web", lost)])
+    screen.snapshot.contact = replace(screen.contact, incidents=(loss, move))
+    assert dashboard(screen.snapshot).progress.began == AT - 3
 
 
 def test_the_controller_overrules_a_cib_that_no_dc_updates():
