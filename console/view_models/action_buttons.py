@@ -63,7 +63,9 @@ def for_resource(snapshot: Snapshot, view: ResourceView, *, has_failed: bool) ->
         is_off = view.configured_target_role.lower() in ("unpromoted", "slave")
         yield Order("resource.promote" if is_off else "resource.demote", view.id)
     if runs and len(snapshot.brief_status.nodes) > 1:
-        yield Order("resource.ban", view.id)
+        # A resource on several nodes needs a node. Suggest a replica: the preview offers the other nodes.
+        places = sorted((node.name for node in view.places()), key=promoted_nodes(view).__contains__)
+        yield Order("resource.ban", view.id, places[0] if places[1:] else "")
     if view.maintenance and not snapshot.brief_status.summary.maintenance_mode:
         yield Order("resource.ready", view.id)
     elif not view.maintenance:
