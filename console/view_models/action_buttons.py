@@ -45,15 +45,16 @@ def _label(order: Order) -> str:
 
 def for_resource(snapshot: Snapshot, view: ResourceView, *, has_failed: bool) -> Iterator[Order]:
     """Yield the actions for a resource, most useful first. Internal and orphaned resources have none."""
-    if snapshot.copy.find(view.id) is None or view.internal:
+    if (element := snapshot.copy.find(view.id)) is None or view.internal:
         return
+    is_instance = next(element.iterancestors("clone", "master"), None) is not None
     if has_failed:
         yield Order("resource.cleanup", view.id)
     yield Order("resource.start" if view.disabled else "resource.stop", view.id)
     runs = bool(view.running_on())
     if runs and not view.disabled:
         yield Order("resource.restart", view.id)
-    if view.kind in ("primitive", "group") and runs and len(snapshot.brief_status.nodes) > 1:
+    if view.kind in ("primitive", "group") and not is_instance and runs and len(snapshot.brief_status.nodes) > 1:
         yield Order("resource.move", view.id)
     if _has_primary_and_replica(view):
         yield Order(SWITCHOVER, view.id)
@@ -65,7 +66,7 @@ def for_resource(snapshot: Snapshot, view: ResourceView, *, has_failed: bool) ->
     if runs and len(snapshot.brief_status.nodes) > 1:
         # A resource on several nodes needs a node. Suggest a replica: the preview offers the other nodes.
         places = sorted((node.name for node in view.places()), key=promoted_nodes(view).__contains__)
-        yield Order("resource.ban", view.id, places[0] if places[1:] else "")
+        yield Order("resource.ban", view.id, places[0] if places and (places[1:] or is_instance) else "")
     if view.maintenance and not snapshot.brief_status.summary.maintenance_mode:
         yield Order("resource.ready", view.id)
     elif not view.maintenance:
