@@ -25,6 +25,7 @@ from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.cib_backend import Backend
 from manage.common.tool_error import Failure
 from manage.drill.forecast_inputs import quorum_evidence, with_readings
+from manage.replication.state_collection import discard_during_switchover
 from manage.status.background_health_results import NO_DC, LiveResults, not_run
 from manage.status.conditions import cluster_of
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
@@ -51,6 +52,9 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     if status.summary.fencing_enabled:
         found += with_sbd_findings(backend, about_last_test(document, test))
     evidence = with_readings(quorum_evidence(backend), document)
+    if evidence.readings:
+        after = Document.from_bytes(backend.read(), "the CIB")
+        evidence = replace(evidence, readings=discard_during_switchover(evidence.readings, document, after))
     model = cache(lambda: cluster_of(document, int(time.time())))
     found += about_replication(status, model, evidence.readings)
     replication = list(replica_statuses(status, model, evidence.readings, int(time.time())))

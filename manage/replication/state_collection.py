@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
@@ -12,6 +13,7 @@ from msgspec.structs import replace
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
+from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from crmd.request_origin import one_line
 from ipc import exit_codes
@@ -26,6 +28,7 @@ from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
 _AT_ONCE = 4
+_PENDING = "-1"
 _ERROR_LENGTH_MAX = 300
 _QUERIED = (REDIS, *POSTGRESQL_AGENTS)
 _State = TypeVar("_State", RedisState, PostgresState)
@@ -45,6 +48,28 @@ def query_instances(document: Document) -> tuple[Reading, ...]:
     agents = " or ".join(f"@type='{each}'" for each in _QUERIED)
     has_database = document.root.xpath(f"configuration/resources//*[{agents}]")
     return _read_all(document, _instances(document)) if has_database else ()
+
+
+def discard_during_switchover(readings: Sequence[Reading], before: Document, after: Document) -> tuple[Reading, ...]:
+    """Replace the answers of databases that were changing roles between two versions of the CIB with an error.
+
+    Such answers contradict the roles in `before`, which would be reported as a fault.
+    """
+
+    def role_changes(document: Document) -> set[tuple[str, str, bool]]:
+        return {
+            (base_name(history.get("id", "")), each.get("transition-key", ""), each.get("op-status") == _PENDING)
+            for history in document.root.iter("lrm_resource")
+            for each in history
+            if each.get("operation") in ("promote", "demote")
+        }
+
+    earlier, later = role_changes(before), role_changes(after)
+    changing = {name for name, _, _ in earlier ^ later} | {name for name, _, is_pending in later if is_pending}
+    error = "the primary was changing during the check"
+    return tuple(
+        replace(each, state=type(each.state)("", error)) if each.resource in changing else each for each in readings
+    )
 
 
 def _instances(document: Document) -> list[Instance]:

@@ -3,11 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
+from cib.document import Document
 from crmd.remote_messages import Inspected
 from host.health.database_replication import replication_findings
 from manage.replication.postgresql import PostgresQuery, PostgresState, last_receiver_error, query_postgresql
 from manage.replication.promotable_instances import POSTGRESQL_AGENTS, Instance
 from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
+from manage.replication.state_collection import discard_during_switchover
 from tests.unit.manage.test_replication import INSPECT, cib, said
 
 END = 1 << 30
@@ -93,3 +95,13 @@ def test_only_a_current_error_of_the_receiver_is_taken_from_the_log():
 
 def test_the_query_never_runs_as_root(tmp_path):
     assert query_postgresql(PostgresQuery(str(tmp_path), "root")) == PostgresState("", "PostgreSQL cannot run as root")
+
+
+def test_answers_from_the_middle_of_a_switchover_are_discarded():
+    def role(before, after):
+        readings = [Reading("db", "n2", "n2", PRIMARY)]
+        return discard_during_switchover(readings, *map(Document.from_bytes, (before, after)))[0].state.role
+
+    steady = cib("postgresql", {})
+    switched, pending = steady.replace(b"1:1:0:x", b"1:2:0:x"), steady.replace(b'op-status="0"', b'op-status="-1"')
+    assert [role(steady, steady), role(steady, switched), role(pending, pending)] == ["primary", "", ""]
