@@ -66,7 +66,7 @@ class Site:
 
     def sql(self, node: str, statement: str) -> list[str]:
         """The rows; none where the database does not answer."""
-        command = [f"{binaries()}/psql", "-U", "postgres", "-h", "/run/postgresql", "-qAtc", statement]
+        command = ["runuser", "-u", "postgres", "--", f"{binaries()}/psql", "-h", "/run/postgresql", "-qAtc", statement]
         return self.lab[node].run(command, check=False).stdout.split()
 
     def wait_replicating(self, *nodes: str) -> str:
