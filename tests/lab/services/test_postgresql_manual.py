@@ -51,7 +51,8 @@ def test_a_new_database_is_set_up_and_operated() -> None:
 
         site.do("crm --wait node standby node1")
         sql(site, "node2", "insert into orders values (43)")
-        site.do("crm --wait node standby node2")
+        site.do("crm --force node standby node2")
+        site.settle()
         site.do("crm node online node1")
         site.says("crm cluster health", "the agent of db on node1", "not promoted")
         site.typed(block("databases.md", "This can lose commits").text, answers=["y"])
