@@ -20,7 +20,7 @@ def force_promote(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(error.text, error.details, error.rc) from None
     for risk in plan.risks:
         session.warning(risk)
-    if not session.dry_run and not session.confirm(f"Promote '{resource}' on {node} and accept the loss?"):
+    if not session.dry_run and not session.approves(f"Promote '{resource}' on {node} and accept the loss?"):
         text = f"nothing was changed. To accept the loss, run 'crm -F resource force-promote {resource} {node}'"
         raise CommandError(text, rc=exit_codes.UNSAFE)
 
