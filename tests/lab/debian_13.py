@@ -25,7 +25,8 @@ from tests.run import ROOT
 PACKAGES = (
     "systemd systemd-sysv dbus iproute2 procps kmod "  # a minimal server
     "python3-venv gcc libc6-dev "  # for ./run package
-    "apache2 curl nfs-common fence-agents-ipmilan ipmitool openipmi"  # for the tutorial
+    "apache2 curl nfs-common fence-agents-ipmilan ipmitool openipmi "  # for the tutorial
+    "postgresql nftables"  # for replicated PostgreSQL
 )
 _BOOTSTRAP = f"""\
 mkdir -p "$1/etc/dpkg/dpkg.cfg.d"
