@@ -81,7 +81,7 @@ def main() -> int:
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench.postgresql", description=__doc__)
     parser.add_argument("--switchovers", type=int, default=3, metavar="N")
-    parser.add_argument("--power-cuts", type=int, default=3, metavar="N")
+    parser.add_argument("--power-cuts", type=int, default=2, metavar="N")
     parser.add_argument("--fence-seconds", type=float, default=2.0, metavar="S", help="delay of the fence device")
     parser.add_argument("--only", nargs="+", choices=("ours", "patroni", "shortest"))
     return parser.parse_args()
