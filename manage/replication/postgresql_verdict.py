@@ -75,6 +75,12 @@ def agent_note(instance: Instance) -> str:
     return instance.attributes.get(note_name(instance.resource), "") if instance.agent == POSTGRESQL else ""
 
 
+def is_recorded_as_asynchronous(instance: Instance) -> bool:
+    """Return whether the pgsql agent's attributes list a standby as asynchronous."""
+    recorded = _by_pgsql_attributes(instance)
+    return recorded is not None and recorded.sync is Sync.ASYNCHRONOUS
+
+
 def judge_primary(state: PostgresState | None) -> Verdict:
     """Return the state of a promoted instance."""
     if state is not None and state.role == "standby":

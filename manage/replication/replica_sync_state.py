@@ -12,7 +12,14 @@ from msgspec import Struct
 
 from cib.values.scalars import format_score
 from manage.replication.postgresql import PostgresState
-from manage.replication.postgresql_verdict import Fault, Verdict, judge_primary, judge_standby, wal_status
+from manage.replication.postgresql_verdict import (
+    Fault,
+    Verdict,
+    is_recorded_as_asynchronous,
+    judge_primary,
+    judge_standby,
+    wal_status,
+)
 from manage.replication.promotable_instances import DRBD, PAF, POSTGRESQL, REDIS, Instance
 from manage.replication.redis import RedisState
 from manage.replication.sync_states import Sync
@@ -53,6 +60,8 @@ class Replica(Struct, frozen=True):
         With PAF and Pacekeeper's agent, an asynchronous standby receives all WAL during a clean switchover. Whether
         it lacks data therefore depends on how the primary stops.
         """
+        if self.sync is Sync.UNKNOWN and is_recorded_as_asynchronous(self.instance):
+            return Sync.ASYNCHRONOUS  # A user can accept an unknown state, so a failed query must not hide this one.
         may_catch_up = self.sync is Sync.ASYNCHRONOUS and self.instance.agent in (POSTGRESQL, PAF)
         return Sync.UNKNOWN if may_catch_up else self.sync
 

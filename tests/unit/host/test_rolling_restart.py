@@ -21,6 +21,7 @@ from manage.actions import rolling_restart_record as record
 from manage.actions.move_constraints import clear, leftovers
 from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
+from manage.replication.postgresql import PostgresState
 from manage.status.health_finding import RISK, Finding
 from manage.status.node_patching import AWAY, BEGIN, EMPTY, MOVING
 from manage.status.service_status import read_status_with_services
@@ -126,7 +127,10 @@ def returned_replica(attributes):
         ({}, True, False),
     ],
 )
-def test_a_failback_waits_until_the_replica_has_the_data(attributes, forced, is_safe):
+@pytest.mark.parametrize("answer", [None, PostgresState("", "no answer")], ids=["released-node", "failed-query"])
+def test_a_failback_waits_until_the_replica_has_the_data(attributes, forced, is_safe, answer, monkeypatch):
+    monkeypatch.setattr("manage.replication.state_collection._ask", lambda *_: answer)
+    is_safe &= forced or answer is None
     document, run = returned_replica(attributes), replace(RUN, unverified=frozenset(["db"] if forced else []))
     assert checks.failback_risks(document, run, []) == []
     risks = checks.failback_risks(document, run, record.lift_bans(record.bans(document, run.key).values()))
