@@ -8,7 +8,6 @@ Sources: "The Cumulative Statistics System", "System Administration Functions" a
 
 from __future__ import annotations
 
-import os
 import pwd
 import re
 import subprocess
@@ -160,7 +159,7 @@ def _run(query: PostgresQuery, statement: str) -> str:
     command = ["timeout", "-s", "KILL", str(_TIMEOUT_S), *prefix, "sh", "-c", _PSQL, "sh", query.pgdata, statement]
     with subprocess.Popen(
         command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd="/",
-        env=os.environ if query.container else {"PATH": SYSTEM_PATH},
+        env=None if query.container else {"PATH": SYSTEM_PATH},
     ) as run:  # fmt: skip
         output = run.stdout.read(_ANSWER_BYTES_MAX) if run.stdout is not None else b""
     lines = output.decode(errors="replace").splitlines()

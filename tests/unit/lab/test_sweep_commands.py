@@ -61,7 +61,7 @@ NOT_SWEPT = {
         *names("", "attrd_updater crm_master crm_standby hb_standby hb_takeover"),
         *names("configure", "colocation order"),
         *names("node", "utilization status-attr"),
-        *names("resource", "clear utilization"),
+        *names("resource", "clear force-promote utilization"),
         "assist weak-bond",
     },
     "It sets attributes. Steps set the attributes that stop resources or suspend management.": {
