@@ -42,9 +42,15 @@ def answer(job: DryRun) -> WritesTried | Failed:
     """
     try:
         document, outcomes = try_writes(job.conditions, job.request.writes, job.user, validate)
-        xml = read(document, Request("query"), Subject.of(job.user))
     except CibError as error:
         return Failed(job.request.id, error.rc, error.text, error.details)
+    try:
+        xml = read(document, Request("query"), Subject.of(job.user))
+    except CibError as error:
+        if not outcomes:
+            return Failed(job.request.id, error.rc, error.text, error.details)
+        text = f"this change would lock you out, so give yourself an ACL role first. After the change, {error.text}"
+        return Failed(job.request.id, error.rc, text)
     if not outcomes:
         return WritesTried(job.request.id, xml)
     kept_on = len(job.conditions.role.members) if outcomes[-1].configuration else 0

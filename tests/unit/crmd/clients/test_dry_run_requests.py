@@ -40,3 +40,10 @@ def test_the_worker_still_answers_the_query_of_a_released_controller():
     query = msgspec.msgpack.encode({"query": Request("query", "nodes"), "user": "", "document": cib().encode()})
     done = subprocess.run(child_command("crmd.serving.query_worker"), input=query, capture_output=True, check=True)
     assert msgspec.msgpack.decode(done.stdout)["xml"].startswith(b"<nodes")
+
+
+def test_a_change_that_locks_the_user_out_is_named_as_such():
+    xml = b'<cluster_property_set id="s"><nvpair id="p" name="enable-acl" value="true"/></cluster_property_set>'
+    writes = (Write((Request("create", "crm_config", xml=xml),)),)
+    conditions = cluster_with("primitive a Dummy").controller("n2").write_conditions()
+    assert "would lock you out" in dry_runs.answer(dry_runs.DryRun(TryWrites(1, writes), "joe", conditions)).text
