@@ -72,7 +72,7 @@ class FilledWizard:
         left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
         return [part.if_missing for part in left_out if part.if_missing] + [
             f"the generated {name} is stored in the CIB. To make it a cluster secret, run "
-            f"'crm resource secret {self.texts['id']} stash {name}' as root on a cluster member"
+            f"'crm resource secret {shlex.quote(self.texts['id'])} stash {name}' as root on a cluster member"
             for name in self.passwords
             if not self.uses_secrets
         ]
