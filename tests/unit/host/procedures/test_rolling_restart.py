@@ -33,6 +33,8 @@ class RestartableNodes(FakeNodes):
         monkeypatch.setattr(service, "start", lambda: None)
         monkeypatch.setattr(service, "is_running", lambda: True)
         monkeypatch.setattr(checks, "health_problems", lambda _: self.problems)
+        # As with released nodes, only the attributes of `report_replica` describe replication.
+        monkeypatch.setattr("manage.replication.state_collection._ask", lambda *_: None)
         self.on("rolling-restart check|heartbeat check|command -v crm")
         self.on("rolling-restart launch", self._restart)
         self.on(
