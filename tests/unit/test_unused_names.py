@@ -13,7 +13,7 @@ SOURCE = [name for name in (*CODE, "schemas", "bench") if name != "tests"]
 FOR_LIBRARIES = {
     "_", "_print_message", "bottom_toolbar", "complete_event", "fullname", "get_code", "lex", "lex_document",
     "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit", "__getattr__", "DOCUMENTATION",
-    "delaybeforesend",
+    "delaybeforesend", "create_content", "ttimeoutlen", "dw", "xspace", "retry_timeout",
 }  # fmt: skip
 """Names that third-party libraries call or read."""
 FOR_OTHERS = {"INVALID", "padding"}

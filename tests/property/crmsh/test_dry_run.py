@@ -131,7 +131,8 @@ def compare(cluster, *script: str, node: str = "n1", **options) -> Result:
 
 
 def test_every_configure_command_is_generated() -> None:
-    assert {*LEVEL.commands, *USAGES} - set(ARGUMENTS) == {"rsctest"}, "rsctest starts services and has no dry run"
+    # rsctest starts services and has no dry run, and recover needs the file of a lost session.
+    assert {*LEVEL.commands, *USAGES} - set(ARGUMENTS) == {"rsctest", "recover"}
 
 
 @pytest.mark.parametrize("seed", range(8))
