@@ -275,6 +275,12 @@ def run_main(main: Callable[[], int]) -> int:
             sys.stderr.write(f"{ended.code}\n")
         return ended.code if isinstance(ended.code, int) else int(ended.code is not None)
     except KeyboardInterrupt:
+        # A calling shell stops its script only if the command dies from the signal.
+        import signal  # noqa: PLC0415 - keeps the startup of tools fast
+
+        flush_output(INTERRUPTED)
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
+        signal.raise_signal(signal.SIGINT)
         return INTERRUPTED
     except BrokenPipeError:
         return _discard_output(exit_codes.ERROR)
