@@ -111,7 +111,7 @@ class Scene:
         if states != {name: word for name, (word, _) in page["chips"].items()}:
             yield f"the shell has {states}"
         for finding in shell["findings"]:
-            matter = re.split(r": | \(|; |, for \d|, last \d", finding["summary"])[0]
+            matter = re.split(r": | \(|; |, for (?:at least )?\d|, last \d", finding["summary"])[0]
             if finding["level"] == "wrong" and matter.lower() not in page["text"].lower():
                 yield f"the shell has: {finding['text']}"
 
