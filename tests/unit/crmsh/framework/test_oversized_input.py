@@ -62,9 +62,9 @@ READ_STANDARD_INPUT = (
 )
 EXEMPT = re.compile(
     r"\S+ --(output-to|as-html|pid-file|external-agent|save-\w+|logfile)|corosync-cmapctl -p"
-    r"|crm (\w+ (save|graph)|cluster (backup|join)|history source|ra test)"
+    r"|crm (\w+ (save|graph)|cluster (backup|join)|history source|ra test|cib (apply|discard)-edit)"
 )
-"""Matches the commands that write, execute or stream their file. The join token has its own test."""
+"""Matches the commands that write, execute, stream or only name their file. The join token has its own test."""
 
 
 @pytest.fixture
