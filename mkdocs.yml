@@ -25,11 +25,11 @@ nav:
   - Recipes: [web-server.md, nfs.md, drbd.md, databases.md, cluster-filesystems.md, load-balancers.md, clouds.md]
   - Administration: [crm.md, crm-mon.md, console.md, maintenance.md, rolling-restart.md, nodes.md, node-options.md, upgrade.md, backup.md, remote-administration.md]
   - Automation: [apply.md, scripting.md, unattended-setup.md, ansible.md]
-  - Testing: [drill.md, random-drill.md, live-drill.md]
-  - Monitoring: [health.md, failover-readiness.md, logging.md, alerts.md, metrics.md, incidents.md]
-  - Security: [security.md, keys.md, permissions.md]
+  - Testing: [drill.md]
+  - Monitoring: [health.md, logging.md, alerts.md, metrics.md, incidents.md]
+  - Security: [security.md, keys.md]
   - Troubleshooting: [troubleshooting.md]
   - Migration: [from-pacemaker.md, from-heartbeat.md, from-keepalived.md, from-cman.md]
   - Reference:
-      [crm-reference.md, tools.md, ha-cf.md, haresources.md, options.md, rest-api.md, agents.md, writing-agents.md,
-       json-reference.md, log-events.md, files.md, performance.md]
+      [crm-reference.md, tools.md, ha-cf.md, options.md, rest-api.md, agents.md, writing-agents.md,
+       json-reference.md, files.md, performance.md]

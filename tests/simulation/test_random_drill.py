@@ -34,7 +34,7 @@ from tests import manual
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
 
-PAGE = "random-drill.md"
+PAGE = "drill.md"
 NOW = 1_800_000_000
 NODES = "node n1\nnode n2\n"
 DEVICE = "primitive power stonith:fence_virsh ip=192.0.2.1 username=root\n"
@@ -45,7 +45,7 @@ ALL_KINDS = 20
 
 
 def long(seconds):
-    return pytest.mark.long(seconds=seconds, watches=("lab/drill", "manage/drill", "docs/user/random-drill.md"))
+    return pytest.mark.long(seconds=seconds, watches=("lab/drill", "manage/drill", "docs/user/drill.md"))
 
 
 def working_copy(text):

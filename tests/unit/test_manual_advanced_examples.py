@@ -31,7 +31,7 @@ EXAMPLES = [
     (block("alerts.md", "## Alert options"), "night@example.com"),
     (block("alerts.md", "### Service alerts"), "services=only"),
     (block("alerts.md", "### Health alerts"), "health=only"),
-    (block("random-drill.md", "To pass the drill"), "timeout=130s"),
+    (block("drill.md", "To pass the drill"), "timeout=130s"),
 ]
 
 

@@ -18,7 +18,7 @@ from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.remote_nodes import test_bundles
 
 WATCHED = (
-    "docs/user/live-drill.md",
+    "docs/user/drill.md",
     "manage/drill/live",
     "crmd/running_drill_record.py",
     "crmd/dc/abandoned_drills.py",
@@ -238,10 +238,10 @@ def test_manual_procedure_works_with_systemd() -> None:
         site.says("crm_resource --locate -r web", "node1")
         site.settle()
         blocks = (
-            manual.block("live-drill.md", "Preview the drill"),
-            manual.block("live-drill.md", "Put the node in standby"),
-            manual.block("live-drill.md", "Stop the node's cluster software"),
-            manual.block("live-drill.md", "Fence the node"),
+            manual.block("drill.md", "Preview the drill"),
+            manual.block("drill.md", "Put the node in standby"),
+            manual.block("drill.md", "Stop the node's cluster software"),
+            manual.block("drill.md", "Fence the node"),
         )
         tried, *steps = (each.replacing({"n1": "node1"}).text for each in blocks)
         assert "web      node1  node2" in site.do(tried, "node2")

@@ -130,7 +130,7 @@ def prepare(lab: Lab) -> None:
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.long(seconds=55, watches=("ipc/", "crmd/serving/", "docs/user/permissions.md"))
+@pytest.mark.long(seconds=55, watches=("ipc/", "crmd/serving/", "docs/user/security.md"))
 def test_every_user_has_exactly_the_documented_permissions(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1, fencing=False).lab
     node = lab["node1"]

@@ -72,7 +72,7 @@ def test_resources_constraints_and_shell_examples(site: Site) -> None:
     assert "worker" not in site.do("crm configure show")
 
 
-@watching("writing-agents", "files", "haresources")
+@watching("writing-agents", "files", "from-heartbeat")
 def test_a_custom_agent_and_the_classic_files(site: Site) -> None:
     site.do("install /dev/stdin CronJobs", stdin=block("writing-agents.md", "This complete agent").text)
     assert "passed all" in paste(site, block("writing-agents.md", "Make the agent executable"))
@@ -86,9 +86,9 @@ def test_a_custom_agent_and_the_classic_files(site: Site) -> None:
     site.everywhere(block("files.md", "Then reload the files"))
     site.says("heartbeat status", "192.0.2.254", on="node2")
 
-    line = block("haresources.md", "## Syntax").replacing({"node1.example.com": "node1", "httpd": "apache2"})
+    line = block("from-heartbeat.md", "## Syntax").replacing({"node1.example.com": "node1", "httpd": "apache2"})
     site.do("cat >/etc/ha.d/haresources", stdin=line.text)
-    assert "172.16.20.100" in paste(site, block("haresources.md", "To preview the imported"))
+    assert "172.16.20.100" in paste(site, block("from-heartbeat.md", "To preview the imported"))
     site.do("rm /etc/ha.d/haresources")
 
 

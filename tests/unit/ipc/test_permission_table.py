@@ -22,7 +22,7 @@ from ipc.access.permission_table import (
 )
 from ipc.transport import unix_sockets
 
-PAGE = Path(__file__).parents[3] / "docs/user/permissions.md"
+PAGE = Path(__file__).parents[3] / "docs/user/security.md"
 HACLIENT = 105
 
 
