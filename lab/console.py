@@ -22,7 +22,7 @@ Call = tuple[list[str], dict[str, str]]
 
 def is_installed() -> bool:
     """Return whether the console's optional dependencies are installed."""
-    return all(find_spec(name) is not None for name in ("starlette", "uvicorn", "grandalf"))
+    return all(find_spec(name) is not None for name in ("starlette", "uvicorn"))
 
 
 def address(opening: Call, serving: Callable[[], Call]) -> str:

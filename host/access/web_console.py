@@ -140,7 +140,7 @@ def _when_ready() -> RunningConsole:
 
 def _check_installed() -> None:
     """Raise ProcedureError if a dependency of the console is not installed."""
-    missing = next((name for name in ("starlette", "uvicorn", "grandalf") if find_spec(name) is None), "")
+    missing = next((name for name in ("starlette", "uvicorn") if find_spec(name) is None), "")
     if missing:
         details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise ProcedureError(f"the console needs {missing}, which is not installed", details)

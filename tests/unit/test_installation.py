@@ -8,6 +8,7 @@ import subprocess
 import sys
 import sysconfig
 import time
+import tomllib
 import zipfile
 from pathlib import Path
 
@@ -96,6 +97,13 @@ def test_without_a_compiler_a_wheel_is_for_any_machine(sources: Path, tmp_path: 
     assert {content.partition(b"\n")[0] for content in found.values()} == {b"#!/bin/sh"}
 
 
+def test_console_extra_is_as_released():
+    """pip does not remember extras, so a new requirement or minimum version belongs among the ordinary dependencies."""
+    extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
+    assert extras["console"] == ["starlette>=0.40", "uvicorn>=0.30"]
+
+
+@pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
 def test_the_version_identifies_the_commit_or_the_modified_sources(sources, tmp_path):
     checkout = shutil.copytree(sources, tmp_path / "checkout")
     shutil.copy(ROOT / ".gitignore", checkout)
