@@ -7,6 +7,7 @@ An interrupted run continues with the next seed. With --seconds 0 the command on
 
 import argparse
 import hashlib
+import shutil
 import subprocess
 import sys
 import time
@@ -178,6 +179,8 @@ def summary(campaign: Campaign) -> str:
 
 
 def _commit() -> str:
+    if shutil.which("git") is None:
+        return ""
     command = ["git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
 

@@ -1,7 +1,6 @@
 """Every process that is started by name is in the table, exists, and keeps its released name."""
 
 import re
-import subprocess
 from pathlib import Path
 from typing import get_args
 
@@ -11,6 +10,7 @@ from ipc import entry_points
 from ipc.supervision import ProcessName
 from tests.lab.released import RELEASES
 from tests.run import CODE, ROOT
+from tests.turns import git
 from tests.unit.test_released_names import released
 
 TABLE = {name: module for name, module in vars(entry_points).items() if name.isupper()}
@@ -59,11 +59,10 @@ def test_a_package_starts_only_its_declared_processes(package):
 
 @pytest.mark.parametrize("commit", RELEASES)
 def test_modules_that_a_release_starts_by_name_still_exist(commit):
-    command = ["git", "grep", "-hE", LITERAL_START, commit, "--", *PRODUCT]
-    found = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    if found.returncode > 1:
+    if released(commit, "pyproject.toml") is None:
         pytest.skip("the released version is not in the history")
-    modules = {match[-1] for match in re.findall(LITERAL_START, found.stdout)}
+    found = git(ROOT, "grep", "-hE", LITERAL_START, commit, "--", *PRODUCT)
+    modules = {match[-1] for match in re.findall(LITERAL_START, found)}
     modules.update(re.findall(r'^[A-Z_]+ = "([a-z_.]+)"', released(commit, "ipc/entry_points.py") or "", re.M))
 
     assert modules

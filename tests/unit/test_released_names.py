@@ -2,6 +2,7 @@
 
 import ast
 import re
+import shutil
 import subprocess
 from importlib import import_module
 
@@ -25,6 +26,9 @@ ALSO = (*FOR_AGENTS, "lab.namespaces.lab.Lab", "crmd.client.AsyncClient")
 
 
 def released(commit, path):
+    """Return a file of a commit, or None if the commit lacks it. Skip the test without git."""
+    if shutil.which("git") is None:
+        pytest.skip("git is not installed")
     done = subprocess.run(["git", "show", f"{commit}:{path}"], cwd=ROOT, capture_output=True, text=True, check=False)
     return None if done.returncode else done.stdout
 
