@@ -4,6 +4,7 @@ These functions block, so the daemon calls them in a worker thread.
 """
 
 import hashlib
+import os
 import subprocess
 import tempfile
 import threading
@@ -31,6 +32,8 @@ _LEAVES_S_MAX = 3600.0
 """How long to wait for a removed node to stop its resources and leave the ring."""
 LOG_TO_STDERR = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
 """Logging settings that keep `corosync -t` from writing an exit message to Corosync's real log."""
+_NO_LOG_FILE = b"logging {\nlogfile: /dev/null\n}\n"
+"""Corosync opens its log file even if it does not use it. Only root can check that the real file can be opened."""
 _POLL_S = 0.2
 _NODES = "nodelist.node."
 _STARTUP_OPTIONS = VoteFlag.LAST_MAN_STANDING | VoteFlag.AUTO_TIE_BREAKER | VoteFlag.ALLOW_DOWNSCALE
@@ -71,7 +74,7 @@ def validation_errors(conf: bytes) -> list[str]:
 def _test_run(conf: bytes) -> list[str]:
     """Return the errors that `corosync -t` finds in `conf`, or an empty list if Corosync is not installed."""
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
-        file.write(conf + LOG_TO_STDERR)
+        file.write(conf + LOG_TO_STDERR + (_NO_LOG_FILE if os.geteuid() else b""))
         file.flush()
         command = [str(PROGRAM), "-t", "-c", file.name]
         try:
