@@ -82,12 +82,15 @@ static char *find_python(const char *script, char *line, size_t size)
 {
     FILE *file = fopen(script, "re");
     int found = file && fgets(line, size, file) && !strncmp(line, "#!/", 3) && strstr(line, "/python");
+    char *name;
 
     if (file)
         fclose(file);
     if (!found)
         return NULL;
-    line[strcspn(line, "\n")] = 0;
+    /* pipx adds an option after the interpreter, and pip leaves spaces in its directory unquoted. */
+    name = strrchr(line, '/');
+    name[strcspn(name, " \n")] = 0;
     return line + 2;
 }
 
@@ -107,6 +110,12 @@ static void run(char *script, char *name, int count, char **arguments)
     *next++ = name;
     memcpy(next, arguments, count * sizeof *arguments);
     execv(*words, words);
+    if (python && errno == ENOENT) {
+        *strrchr(script, '/') = 0;
+        fprintf(stderr, "%s: the Python interpreter %s no longer exists.\nTo reinstall Pacekeeper, see "
+                "'Upgrading the distribution' in %s/../share/pacekeeper/manual/installation.md\n", name, python, script);
+        exit(127);
+    }
 }
 
 static int has_streams(void)

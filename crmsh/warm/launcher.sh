@@ -6,6 +6,13 @@ self=$0
 script=${self%/*}/pacekeeper
 read -r line <"$script" || exit 127
 case $line in
-'#!'*/python*) exec "${line#??}" -I "$script" "${self##*/}" "$@" ;;
+'#!/'*/python*) ;;
 *) exec "$script" "${self##*/}" "$@" ;; # the installer wrote a wrapper for an interpreter with a long path
 esac
+# pipx adds an option after the interpreter, and pip leaves spaces in its directory unquoted.
+python=${line#??} name=${line##*/}
+python=${python%/*}/${name%% *}
+[ -e "$python" ] && exec "$python" -I "$script" "${self##*/}" "$@"
+echo "${self##*/}: the Python interpreter $python no longer exists.
+To reinstall Pacekeeper, see 'Upgrading the distribution' in ${self%/*}/../share/pacekeeper/manual/installation.md" >&2
+exit 127

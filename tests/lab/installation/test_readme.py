@@ -35,8 +35,8 @@ def install_by_package(site: Site, name: str) -> None:
     install_by_apt(site, install, debian_package.current(), name)
 
 
-def download_dependencies(site: Site) -> None:
-    needed = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+def download_dependencies(site: Site, *more: str) -> None:
+    needed = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"] + list(more)
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
     subprocess.run([*pip, "download", "--dest", site.lab.directory / "wheels", "setuptools>=70.1", *needed], check=True)
 
@@ -131,3 +131,31 @@ def test_nodes_installed_from_a_wheel_and_a_git_url_fail_over() -> None:
         site.form()
         give_service(site)
         survives_a_power_cut_and_a_reboot(site)  # Each node takes the service over once.
+
+
+@pytest.mark.long(seconds=200, watches=(*WATCHED, "crmsh/warm/launcher.", "crmsh/warm/pacekeeper"))
+def test_pip_and_pipx_installations_are_repaired_after_a_change_of_python() -> None:
+    prefixes = {"node1": "/opt/pacekeeper", "node2": "/opt/pipx/venvs/pacekeeper"}
+    by_pipx = block("installation.md", "With pipx, choose")
+    repairs = {
+        "node1": block("installation.md", "## Upgrading the distribution"),
+        "node2": by_pipx.replacing({"pipx install .": inline("installation.md", "pipx reinstall")}),
+    }
+    with machines() as site:
+        download_dependencies(site, "pipx", "pip")
+        in_checkout(site, block("installation.md", "## Installing with pip"), "node1")
+        site.do("python3 -m venv pipx; pipx/bin/pip install --no-index --find-links /lab/wheels pipx", "node2")
+        site.do("ln -sf /root/pipx/bin/pipx /usr/bin", "node2")
+        in_checkout(site, by_pipx, "node2")
+        site.form()
+        give_service(site)
+
+        for name, prefix in prefixes.items():
+            site.do(f"crm cluster stop; mv {prefix}/lib/python3.* {prefix}/lib/python3.9", name)
+            advice = site.ask("crm status", name)
+            assert repairs[name].commands[0] in advice
+            assert advice.endswith(f"{prefix}/bin/pacekeeper install\n")
+            in_checkout(site, repairs[name], name)
+            site.do("crm cluster start", name)
+            site.wait_online()
+        survives_a_power_cut_and_a_reboot(site)
