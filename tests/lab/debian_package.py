@@ -18,6 +18,7 @@ from unittest.mock import patch
 import pytest
 
 from tests.lab import released
+from tests.roots.images import mirror
 from tests.run import ROOT
 
 RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
@@ -103,6 +104,8 @@ def _build_release(commit: str, directory: Path) -> None:
 
 def _build_checkout(directory: Path, *options: str) -> None:
     """Install a copy of the checkout and package it. The tests' own installation is editable and has no files."""
+    if not (shutil.which("cc") and shutil.which("pgrep")):
+        pytest.skip("building and installing the package needs Debian's gcc, libc6-dev and procps")
     with tempfile.TemporaryDirectory() as name, patch.dict(os.environ, PACEKEEPER_CHECKOUT=str(ROOT)):
         source = Path(name, "source")
         source.mkdir()
@@ -134,14 +137,6 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
         for unused in [each for each in by_use if each.name not in released.RELEASES][:-KEPT_MAX]:
             shutil.rmtree(unused)
         return next((KEPT / name).iterdir())
-
-
-def mirror() -> str:
-    """Return the Debian mirror in the host's apt sources, or an empty string if there is none."""
-    if shutil.which("apt-get") is None:
-        return ""
-    command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian", "Component: main"]
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.partition("\n")[0]
 
 
 def fetch(directory: Path, *names: str, backports: bool = False) -> None:
