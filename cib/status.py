@@ -22,6 +22,7 @@ from cib.typed_views.transient_node_attributes import PRIVATE
 from cib.values.attribute_names import attribute_id, transient_place
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
+from ipc.immediate_monitor import IMMEDIATE_MONITOR, to_attribute
 from ipc.text.integer_parsing import is_signed_number
 from ipc.tolerated_failures import TOLERATED_FAILURES, ToleratedFailures
 
@@ -123,6 +124,7 @@ class OperationRecord(msgspec.Struct, frozen=True):
     """Additional XML attributes, written unchanged."""
     error_lines: tuple[str, ...] = ()
     tolerated: ToleratedFailures | None = None
+    immediate: bool | None = None
 
     @property
     def expected_rc(self) -> int:
@@ -300,6 +302,8 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
         ]
     if record.tolerated:
         values.append((TOLERATED_FAILURES, record.tolerated.to_attribute(record.call_id, record.last_rc_change)))
+    if record.immediate is not None and not failed(record):
+        values.append((IMMEDIATE_MONITOR, to_attribute(record.call_id, is_enabled=record.immediate)))
     values += record.user_data
     return f"{tag('lrm_rsc_op', values)}/>"
 

@@ -62,6 +62,12 @@ def is_probe(operation: Operation) -> bool:
     return operation.action == "monitor" and not operation.interval_ms
 
 
+def is_active_monitor(operation: Operation) -> bool:
+    """Return whether an operation is a recurring monitor for a role other than Stopped."""
+    is_recurring = operation.action in ("monitor", "status") and operation.interval_ms > 0
+    return is_recurring and expected_exit(operation.transition_key) != OcfExit.NOT_RUNNING
+
+
 def announces_migration(operation: Operation) -> bool:
     """Return whether an operation is the probe that the target node runs before a live migration.
 

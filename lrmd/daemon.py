@@ -14,6 +14,7 @@ import msgspec
 
 from ipc.agent_classes import WITH_PARAMETERS
 from ipc.files.node_directories import NodeDirectories
+from ipc.immediate_monitor import NOTHING, POSTPONE
 from ipc.log.log_file import LogFile, log_line
 from ipc.log.record import Note
 from ipc.log.rotation import reopen_output
@@ -43,7 +44,6 @@ from lrmd.events import (
     AgentNotRun,
     AgentsFound,
     ClearNote,
-    ContainerDied,
     CrmdConnected,
     CrmdGone,
     CrmdMessage,
@@ -63,8 +63,10 @@ from lrmd.events import (
     SpawnAgent,
     SupervisorConnected,
     SupervisorGone,
+    TargetLost,
     ToSupervisor,
     ViewChanged,
+    WatchTargets,
 )
 from lrmd.executor import Executor
 from lrmd.exit_code_mapping import to_ocf
@@ -74,10 +76,13 @@ from lrmd.metadata_cache import LIMIT_S, MetadataCache, is_metadata_run
 from lrmd.saved_secrets import SavedSecrets
 from lrmd.saved_state_files import RunDirectory
 from lrmd.supervisor_link import SupervisorLink
+from lrmd.target_watcher import TargetWatcher
+from lrmd.watch_lines import request_watch_lines, split_watch_lines
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05
 TICK_S = 1.0
+_CONTAINER_EXITED = "the container has exited"
 
 EXIT_LOCKED = 75
 """Another executor holds this run directory (EX_TEMPFAIL)."""
@@ -118,8 +123,9 @@ class ExecutorDaemon:
             self._finder.base,
             self._processes,
             self._signal,
-            lambda name: self._handle(ContainerDied(name)),
+            lambda name: self._handle(TargetLost(name, _CONTAINER_EXITED)),
         )
+        self._watcher = TargetWatcher(self._handle, self._log)
         self._behind: dict[int, list[Callable[[], None]]] = {}
         """Callbacks that deliver results from inside a container, keyed by the container monitor that they wait for."""
         self._log_readers: set[asyncio.Task[str]] = set()
@@ -268,22 +274,26 @@ class ExecutorDaemon:
             exit_code = to_ocf(
                 end.standard or operation.agent.standard, operation.action, exit_code, end.output, end.errors
             )
+        errors, watch_lines = split_watch_lines(end.errors, operation)
+        if self._containers.is_hosted(operation.resource):
+            watch_lines = (NOTHING,)  # `HostedContainers` already holds the pidfd of its init process.
         event = AgentExited(
             run_id=end.run_id,
             exit_code=exit_code,
             signal=end.signal,
             output=end.output if _is_read_whole(operation) else end.output[-OUTPUT_BYTES:],
-            errors=end.errors,
+            errors=errors,
             exit_reason=exit_reason(end.errors) or self._logged_reason(end, operation, exit_code),
             exec_ms=end.exec_ms,
             started_at=end.started_at,
             ended_at=end.ended_at,
+            watch_lines=watch_lines,
         )
         if operation.container and self._waits_for_container(event, operation):
             return
         if operation.container and (warning := self._containers.seccomp_warning(operation.container)):
             self._log(warning)
-        if operation.resource and (end.signal or has_failed(operation, exit_code)):
+        if operation.resource and POSTPONE not in watch_lines and (end.signal or has_failed(operation, exit_code)):
             self._handle_failure(event, operation)
         else:
             self._handle_result(event, operation)
@@ -322,7 +332,7 @@ class ExecutorDaemon:
         """
         if self._containers.watch(operation.container):
             return False
-        self._handle(ContainerDied(operation.container))  # Repeat, as the last monitor may have begun just before.
+        self._handle(TargetLost(operation.container, _CONTAINER_EXITED, is_awaited=True))
         runs = (each for each in self._noted.values() if each.operation.resource == operation.container)
         monitor = next((each.run_id for each in runs if each.operation.interval_ms), None)
         if monitor is None:
@@ -441,6 +451,8 @@ class ExecutorDaemon:
             case SaveOrder():
                 self._run.save_order(effect.active_order)
                 self._containers.set_active(effect.active_order)
+            case WatchTargets():
+                self._watcher.watch(effect.resource, effect.targets)
             case FindAgents():
                 names = self._finder.find(effect.standard, effect.provider)
                 self._handle(AgentsFound(effect.request, names))
@@ -486,7 +498,7 @@ class ExecutorDaemon:
                 )
                 self._handle(answer)
                 return
-            self._processes.spawn(effect.run_id, prepared, _output_bytes(operation))
+            self._processes.spawn(effect.run_id, request_watch_lines(prepared, operation), _output_bytes(operation))
         except AgentNotFound as error:
             self._handle(AgentNotRun(effect.run_id, error.exit_code, error.status, str(error), now))
         except OSError as error:

@@ -34,6 +34,7 @@ class SavedRecurring(msgspec.Struct, frozen=True):
     last_exit_code: int
     last_status: OperationStatus
     tolerated: ToleratedFailures | None = None
+    targets: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if not self.operation.interval_ms:
@@ -183,6 +184,8 @@ class AgentExited(msgspec.Struct, frozen=True, tag=True):
     """A Unix time."""
     traits: AgentTraits | None = None
     error_lines: tuple[str, ...] = ()
+    watch_lines: tuple[str, ...] = ()
+    """See `ipc.immediate_monitor`."""
 
 
 class AgentNotRun(msgspec.Struct, frozen=True, tag=True):
@@ -205,10 +208,13 @@ class AgentsFound(msgspec.Struct, frozen=True, tag=True):
     names: tuple[AgentName, ...]
 
 
-class ContainerDied(msgspec.Struct, frozen=True, tag=True):
-    """Event: the init process of a bundle's container has exited."""
+class TargetLost(msgspec.Struct, frozen=True, tag=True):
+    """Event: a resource's process or container has exited, or its address or interface was removed."""
 
     resource: str
+    reason: str
+    is_awaited: bool = False
+    """Whether another result waits for the resource's monitor, which must then run regardless of settings."""
 
 
 Event = (
@@ -224,7 +230,7 @@ Event = (
     | AgentExited
     | AgentNotRun
     | AgentsFound
-    | ContainerDied
+    | TargetLost
     | TimerFired
 )
 
@@ -298,6 +304,13 @@ class SaveOrder(msgspec.Struct, frozen=True, tag=True):
     active_order: tuple[str, ...]
 
 
+class WatchTargets(msgspec.Struct, frozen=True, tag=True):
+    """A request to replace the targets whose disappearance causes `TargetLost` for a resource."""
+
+    resource: str
+    targets: tuple[str, ...]
+
+
 class FindAgents(msgspec.Struct, frozen=True, tag=True):
     """A request to list the installed agents. The result is delivered as an `AgentsFound` event."""
 
@@ -341,6 +354,7 @@ Effect = (
     | DropResource
     | SaveHead
     | SaveOrder
+    | WatchTargets
     | FindAgents
     | SetTimer
     | CancelTimer

@@ -29,3 +29,4 @@ class ExecutionOutcome(NamedTuple):
     error_lines: tuple[str, ...] = ()
     is_stuck: bool = False
     """Whether the agent survived SIGKILL, so that no further operation can run."""
+    watch_lines: tuple[str, ...] = ()

@@ -13,11 +13,12 @@ docs/design/executor.md gives the safety argument. The rules are:
 
 from typing import assert_never
 
+from ipc.immediate_monitor import POSTPONE
 from ipc.log.record import Level, Note
 from ipc.supervision import ExecutorState, StopEverything, ViewState
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from lrmd import assumed_resource_state, operation_results, service_reload, start_parameters
+from lrmd import assumed_resource_state, immediate_monitors, operation_results, service_reload, start_parameters
 from lrmd.action_types import ACTIVATING, CHANGES_STATE, RELOAD_SERVICE, found_stopped, is_probe
 from lrmd.agent_timeouts import ProcessRun, ProcessRuns, is_run_timer
 from lrmd.emergency_resource_stop import Mode, SelfStop, probe_of, stop_of
@@ -25,7 +26,6 @@ from lrmd.events import (
     AgentExited,
     AgentNotRun,
     AgentsFound,
-    ContainerDied,
     CrmdConnected,
     CrmdGone,
     CrmdMessage,
@@ -40,6 +40,7 @@ from lrmd.events import (
     SavedJob,
     SupervisorConnected,
     SupervisorGone,
+    TargetLost,
     ToSupervisor,
     UnfinishedOperation,
     ViewChanged,
@@ -95,7 +96,8 @@ class Executor:
         self._runs = ProcessRuns(self._settings.kill_grace_ms, self._settings.stuck_ms)
         self._once = OnceRuns(self._runs)
         self._turns = OperationQueues(self._out, self._registry, self._runs, self._settings.max_parallel)
-        self._timetable = RecurringSchedule(self._out, self._registry, self._turns, self._report)
+        self._immediate = immediate_monitors.ImmediateMonitors(self._out, self._turns)
+        self._timetable = RecurringSchedule(self._out, self._registry, self._turns, self._immediate, self._report)
         self._leftovers: set[int] = set()
         """The run ids inherited from the previous executor. The set is never iterated, so its order is irrelevant."""
         self._self_stop = SelfStop()
@@ -153,8 +155,8 @@ class Executor:
                 self._stop_everything(event.reason)
             case AgentsFound():
                 self._report(Agents(event.request, event.names))
-            case ContainerDied():
-                self._monitor_now(event.resource)
+            case TargetLost():
+                self._target_lost(event)
             case Recovered():
                 self._recovered(event)
             case LeftoverGone():
@@ -381,11 +383,14 @@ class Executor:
             if inner.name in self._self_stop.failed:
                 self._self_stop.failed.remove(inner.name)
 
-    def _monitor_now(self, name: str) -> None:
-        """Run a resource's recurring operations now instead of at their next interval."""
-        if (resource := self._registry.get(name)) is not None:
+    def _target_lost(self, event: TargetLost) -> None:
+        if (resource := self._registry.get(event.resource)) is None:
+            return
+        if event.is_awaited:
             for recurring in resource.recurring.values():
                 self._timetable.execute(resource, recurring, self._now)
+        else:
+            self._immediate.target_lost(resource, event.reason, self._now)
 
     def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Save a finished operation's result, then report it to the controller."""
@@ -402,18 +407,36 @@ class Executor:
         if recurring.cancelled:
             self._answer_cancel(recurring)
             return
+        if job.event_at is not None and (POSTPONE in outcome.watch_lines or not outcome.is_known):
+            self._immediate.postpone(resource, job.event_at, self._now)
+            return
         if not outcome.is_known:
             self._timetable.execute(resource, recurring, self._now)  # The result was lost, so run it again.
             return
+        self._record_run(resource, job, recurring, outcome)
+        self._immediate.run_ended(resource, job, self._now)
+
+    def _record_run(
+        self, resource: ResourceQueue, job: QueuedOperation, recurring: Recurring, outcome: ExecutionOutcome
+    ) -> None:
+        """Update a recurring operation's state with the outcome of a run, and report the result if it has changed."""
         tolerated = tolerated_after(recurring, outcome)
+        if job.event_at is not None and tolerated and tolerated.consecutive:
+            return  # Only scheduled runs use up the tolerance, which users choose as a number of intervals.
         recurring.last_run = outcome.started_at
         if tolerated and tolerated.consecutive:
             reason = outcome.reason or "the agent returned an error without a reason"
             outcome = outcome._replace(exit_code=recurring.last_exit_code, status=recurring.last_status, reason=reason)
         state = (outcome.exit_code, outcome.status, tolerated)
-        if state == (recurring.last_exit_code, recurring.last_status, recurring.tolerated):
-            return
+        is_unchanged = state == (recurring.last_exit_code, recurring.last_status, recurring.tolerated)
         recurring.last_exit_code, recurring.last_status, recurring.tolerated = state
+        earlier_targets, recurring.targets = recurring.targets, outcome.watch_lines if recurring.is_healthy else ()
+        if is_unchanged:
+            if recurring.targets != earlier_targets:
+                self._registry.save(resource)
+            return
+        if not recurring.is_healthy:
+            resource.unqueue(recurring)  # A second run could count the same failure again, with another exit code.
         job.request = recurring.request
         if recurring.last_change and outcome.started_at <= recurring.last_change:
             # Results of a recurring operation share a call id, so only this time orders them. A failure in the same
@@ -436,6 +459,9 @@ class Executor:
                 self._report_stuck(run)
         elif is_recurring_timer(name):
             self._timetable.timer(name, self._now)
+        elif name.startswith(immediate_monitors.TIMER):
+            if (resource := self._registry.get(name.removeprefix(immediate_monitors.TIMER))) is not None:
+                self._immediate.run(resource, self._now)
         elif is_delay_timer(name):
             self._turns.timer(name)
         elif name.startswith(_SELF_PROBE_TIMER):

@@ -247,6 +247,8 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     """The last output of a failed agent, container or unit, with secrets masked. Other results omit the field."""
     tolerated: ToleratedFailures | msgspec.UnsetType = msgspec.UNSET
     """Set if a monitor has tolerated failures. The exit code and status are then those of its last success."""
+    immediate: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether events trigger this monitor. Set only if the monitor is healthy and its agent names targets to watch."""
 
     def answered(self, *codes: int) -> bool:
         """Return whether the agent ran to completion and exited with one of these codes."""

@@ -2,6 +2,7 @@
 
 from msgspec.structs import replace
 
+from ipc.immediate_monitor import ELAPSED_META
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
@@ -84,6 +85,8 @@ class OperationQueues:
         operation = start_parameters.operation_for_step(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
             self._note_changes(job.operation, start_parameters.changed(job.operation, started))
+        if job.event_at is not None:
+            operation = replace(operation, meta={**operation.meta, ELAPSED_META: str(now - job.event_at)})
         job.step, job.agent = step, operation.agent
         secrets_since = started.call_id if started is not None else 0
         run_id, effects = self._runs.begin(job.call_id, for_agent(operation), now, job.begun_at, secrets_since)

@@ -49,8 +49,9 @@ def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOu
             reason = printable(fence_agent_error(event.errors))[:_REASON_LENGTH] if is_device else ""
             reason = reason or _last_output_line(event)
     return ExecutionOutcome(
-        exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits, error_lines=event.error_lines
-    )
+        exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits,
+        error_lines=event.error_lines, watch_lines=event.watch_lines,
+    )  # fmt: skip
 
 
 def _last_output_line(event: AgentExited) -> str:
@@ -80,6 +81,7 @@ def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
         traits=outcome.traits,
         error_lines=outcome.error_lines or msgspec.UNSET,
         tolerated=(job.recurring.tolerated if job.recurring else None) or msgspec.UNSET,
+        immediate=job.recurring.is_immediate if job.recurring and job.recurring.targets else msgspec.UNSET,
     )
 
 

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
 from lrmd.events import Effect
+from lrmd.immediate_monitors import ImmediateMonitors
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from lrmd.operation_queue import OperationQueues
 from lrmd.operation_results import without_result
@@ -22,7 +23,12 @@ class RecurringSchedule:
     """
 
     def __init__(
-        self, out: list[Effect], registry: Registry, turns: OperationQueues, report: Callable[[Finished], None]
+        self,
+        out: list[Effect],
+        registry: Registry,
+        turns: OperationQueues,
+        immediate: ImmediateMonitors,
+        report: Callable[[Finished], None],
     ) -> None:
         """Create an empty schedule of recurring operations.
 
@@ -33,6 +39,7 @@ class RecurringSchedule:
         self._out = out
         self._registry = registry
         self._turns = turns
+        self._immediate = immediate
 
     def add(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Start a recurring operation, replacing any with the same action and interval."""
@@ -45,6 +52,7 @@ class RecurringSchedule:
 
     def resume(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Resume a recurring operation at its next due time after a restart. Missed runs are skipped."""
+        self._immediate.update_watches(resource)
         following = next_due_time(recurring.anchor, recurring.operation.interval_ms, now)
         self._out.append(SetTimer(_timer(resource, recurring), following))
         if recurring.last_status is OperationStatus.PENDING:
@@ -71,6 +79,7 @@ class RecurringSchedule:
         recurring.cancelled = True
         self._out.append(CancelTimer(_timer(resource, recurring)))
         resource.unqueue(recurring)
+        self._immediate.update_watches(resource)
         if recurring.last_status is OperationStatus.PENDING:  # The DC is waiting for the first result.
             self._report(without_result(recurring.request, recurring.call_id, recurring.operation))
 

@@ -6,6 +6,7 @@ from typing import Literal
 
 import msgspec
 
+from ipc.immediate_monitor import ENABLED_META
 from ipc.time_units import Milliseconds
 from ipc.tolerated_failures import ToleratedFailures
 from lrmd.action_types import CHANGES_STATE, RELOAD_SERVICE, expected_exit, is_expected
@@ -54,6 +55,20 @@ class Recurring:
     cancelled: bool = False
     cancel: Cancel | None = None
     """The request that cancelled the operation, if any. It is answered once no run is in flight."""
+    targets: tuple[str, ...] = ()
+    """The targets to watch, as named by the last run. Empty unless the monitor is healthy."""
+
+    @property
+    def is_immediate(self) -> bool:
+        """Whether the DC asked for the targets to be watched."""
+        return self.operation.meta.get(ENABLED_META) == "true"
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether the last run had the expected result."""
+        success = (expected_exit(self.operation.transition_key) or OcfExit.OK, OperationStatus.DONE)
+        is_tolerating = self.tolerated is not None and self.tolerated.consecutive > 0
+        return (self.last_exit_code, self.last_status) == success and not is_tolerating
 
     @property
     def key(self) -> RecurringKey:
@@ -82,6 +97,22 @@ class QueuedOperation:
     """The outcome of an earlier step, which becomes the result unless a later step overrides it."""
     reported: bool = False
     """Whether the result was already reported, as for an unkillable process. Only its exit is still awaited."""
+    event_at: Milliseconds | None = None
+    """For an immediate run of a monitor, the time of the event that caused it."""
+
+
+@dataclass(slots=True)
+class WatchState:
+    """The state that `lrmd.immediate_monitors` keeps for one resource."""
+
+    targets: tuple[str, ...] = ()
+    event_at: Milliseconds | None = None
+    """The time of the event whose run waits for a timer."""
+    delay_ms: int = 0
+    quiet_at: int = 0
+    """The time from which an event causes a run without delay."""
+    failed_at: tuple[Milliseconds, ...] = ()
+    """The times of the latest immediate runs that failed."""
 
 
 @dataclass(slots=True)
@@ -115,6 +146,7 @@ class ResourceQueue:
     """The latest results, keyed by action, interval and whether the result was expected."""
     unacknowledged: dict[int, list[Finished]] = field(default_factory=dict)
     """Results that await `Acknowledge`, keyed by call id, oldest first."""
+    watch: WatchState = field(default_factory=WatchState)
 
     @property
     def busy(self) -> bool:
@@ -196,9 +228,9 @@ class ResourceQueue:
         return self.running is not None and self.running.recurring is recurring and not self.running.reported
 
     def is_pending(self, recurring: Recurring) -> bool:
-        """Whether a run of this recurring operation is queued or in progress."""
+        """Whether a scheduled run of this recurring operation is queued or in progress."""
         jobs = [job for job in (self.running, *self.queue) if isinstance(job, QueuedOperation)]
-        return any(job.recurring is recurring for job in jobs)
+        return any(job.recurring is recurring and job.event_at is None for job in jobs)
 
     def unqueue(self, recurring: Recurring) -> None:
         """Remove a recurring operation's waiting run from the queue."""
@@ -234,6 +266,7 @@ class ResourceQueue:
                     each.last_exit_code,
                     each.last_status,
                     each.tolerated,
+                    each.targets,
                 )
                 for each in self.recurring.values()
             ),
@@ -270,7 +303,7 @@ class ResourceQueue:
             )
             changes = (result.changed_at for result in record.history if result.call_id == each.call_id)
             recurring.last_change = max(changes, default=0)
-            recurring.tolerated = each.tolerated
+            recurring.tolerated, recurring.targets = each.tolerated, each.targets
             resource.recurring[recurring.key] = recurring
         return resource
 

@@ -14,6 +14,7 @@ from signal import SIGKILL, SIGTERM
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import watch
 from ocf.lib.cluster_tools import tool_path
 from ocf.lib.shell_arguments import split_parameter
 from ocf.processes import Process
@@ -113,7 +114,9 @@ def _stop(call: Call) -> Exit:
 
 
 def _monitor(call: Call) -> Exit:
-    return Exit.OK if _daemons(call) else Exit.NOT_RUNNING
+    daemons = _daemons(call)
+    watch.processes(*daemons)
+    return Exit.OK if daemons else Exit.NOT_RUNNING
 
 
 AGENT = Agent(

@@ -16,7 +16,7 @@ from signal import SIGKILL, SIGTERM
 from ipc.text.integer_parsing import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import process_search
+from ocf.lib import process_search, watch
 from ocf.lib.process_search import Entry
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
@@ -298,6 +298,7 @@ def _monitor(call: Call) -> Exit:
         try_write_state(_state(call), processes.text_of(process))
     if wrong := _hook_fails(call):
         fail(Exit.GENERIC, wrong)
+    watch.processes(process)
     return Exit.OK
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.lib import watch
 from ocf.lib.cluster_tools import tool_output
 from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.run_program import SYSTEM_PATH, run
@@ -61,11 +62,12 @@ def _refuse_orphans() -> None:
 
 
 def _monitor(call: Call) -> Exit:
-    if not _daemons(call):
+    if not (daemons := _daemons(call)):
         _refuse_orphans()
         return Exit.NOT_RUNNING
     if "stateful_merge_wait=1" in run(["dlm_tool", "status", "-v"], "dlm_controld does not respond").split():
         fail(Exit.GENERIC, "both sides of a network partition have kept their DLM locks. Fence one side")
+    watch.processes(*daemons)
     return Exit.OK
 
 

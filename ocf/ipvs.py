@@ -11,7 +11,7 @@ from signal import SIGHUP
 
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import call_timeouts, process_search
+from ocf.lib import call_timeouts, process_search, watch
 from ocf.lib.process_search import Entry
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
@@ -151,6 +151,7 @@ def _monitor(call: Call) -> Exit:
         return Exit.NOT_RUNNING
     if _checker(call, main) is None and not any(each.parent == main.pid for each in _search(call)):
         fail(Exit.GENERIC, "keepalived's health checker process is not running")
+    watch.processes(main)  # keepalived restarts its health checker itself.
     return Exit.OK
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import nfs_lock_recovery, selinux
+from ocf.lib import nfs_lock_recovery, selinux, watch
 from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.mounts import mounted_at, read_mounts
 from ocf.lib.nfs_lock_recovery import STATE
@@ -96,6 +96,8 @@ def _cannot_have_started(call: Call) -> bool:
 def _monitor(call: Call) -> Exit:
     if _cannot_have_started(call):
         return Exit.NOT_RUNNING
+    if watch.is_immediate_run() and _may_be_restarting(call):
+        watch.postpone("an NFS unit was stopped or is restarting")
     is_bound = _is_bound(call)
     if not _is_installed() or not (_serves() or (is_bound and _is_covered())):
         return Exit.NOT_RUNNING
@@ -108,12 +110,28 @@ def _monitor(call: Call) -> Exit:
             "cluster. Run 'systemctl disable --now nfs-server'",
         )
     states = _states()
-    for unit in (_SERVER, _MOUNTD, *([] if call.flag("nfsv4_only") else [_STATD])):
+    for unit in _required_units(call):
         if states.get(unit) not in ("active", "reloading"):
             fail(Exit.GENERIC, f"{unit} is {states.get(unit, 'unknown')}")
     if states.get(_TRACKING) == "failed":
         fail(Exit.GENERIC, f"{_TRACKING} has failed")
+    if watch.is_recurring_run():
+        command = ["systemctl", "show", "--value", "--property=MainPID", *_required_units(call), _TRACKING]
+        watch.pids(*map(int, filter(str.isdecimal, run(command, "cannot query systemd").split())))
     return Exit.OK
+
+
+def _required_units(call: Call) -> list[str]:
+    return [_SERVER, _MOUNTD, *([] if call.flag("nfsv4_only") else [_STATD])]
+
+
+def _may_be_restarting(call: Call) -> bool:
+    """Return whether no NFS unit has failed, but a required unit is inactive or has a pending job."""
+    units = _required_units(call)
+    jobs = run(["systemctl", "show", "--value", "--property=Job", *units], "cannot query systemd").split()
+    states = _states()
+    has_failed = any(states.get(unit) == "failed" for unit in (*units, _TRACKING))
+    return bool(jobs) or (not has_failed and any(states.get(unit) != "active" for unit in units))
 
 
 def _is_covered() -> bool:

@@ -9,6 +9,7 @@ from contextlib import suppress
 
 from ocf import agent
 from ocf.agent import Action, Agent, AgentError, Call, Exit, Handler, Parameter, fail
+from ocf.lib import watch
 from ocf.postgres import primary, standby
 from ocf.postgres.instance import Instance, Memory
 from ocf.postgres.promotion_rules import NEVER
@@ -97,13 +98,22 @@ def _is_supervised(instance: Instance) -> bool:
 
 def _monitor(instance: Instance) -> Exit:
     if not instance.call.is_probe:
-        return _maintain(instance)
+        if watch.is_immediate_run() and _may_be_restarting(instance):
+            watch.postpone("PostgreSQL was shut down, and may be restarting", watch.RESTART_S)
+        role = _maintain(instance)
+        watch.processes(instance.server.postmaster())
+        return role
     instance.check_same_server()  # A probe follows maintenance, whereas a recurring monitor finds a crash at once.
     role = _role(instance)
     # Without a score, a location constraint would make the scheduler demote the primary in favour of this node.
     if role is Exit.NOT_RUNNING and instance.cluster.refresh() and instance.node not in instance.cluster.reports:
         instance.cluster.set_score(instance.node, NEVER)
     return role
+
+
+def _may_be_restarting(instance: Instance) -> bool:
+    """Return whether the server is starting or has removed its pid file. A killed server leaves the file behind."""
+    return instance.memory.expects_server and not instance.server.is_ready()
 
 
 def _maintain(instance: Instance) -> Exit:
@@ -190,6 +200,7 @@ def _handler(action: Callable[[Instance], Exit]) -> Handler:
     def handle(call: Call) -> Exit:
         instance = Instance(call)
         if action is _monitor and not call.is_probe and instance.is_steady():
+            watch.processes(instance.memory.postmaster)
             return Exit.RUNNING_PROMOTED if instance.memory.is_promoted else Exit.OK
         if action is not _notify:
             instance.memory.steady = None

@@ -9,8 +9,9 @@ from pathlib import Path
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import iproute, selinux
+from ocf.lib import iproute, selinux, watch
 from ocf.lib.netlink import Kernel, KernelInterface
+from ocf.lib.network_reconfiguration import postpone_until_usable
 from ocf.lib.virtual_mac_probe import MacProbeResult, Neighbour, probe_mac
 from ocf.state_file import discard_state, read_state, write_state
 
@@ -208,7 +209,10 @@ def _stop(call: Call) -> Exit:
 def _monitor(call: Call) -> Exit:
     found = _ours(call)
     if found is None:
+        with Kernel() as kernel:
+            postpone_until_usable(kernel, call.text("nic"))
         return Exit.NOT_RUNNING
+    watch.interface(found.index)
     if not found.up:
         fail(Exit.GENERIC, f"{found.name} is down")
     if not call.is_probe:

@@ -29,6 +29,13 @@ RESOURCE_META = (
         "to show a description in the status, put description=TEXT before `params` and `meta`",
     ),
     Setting("failure-timeout", "duration", "0", "Sets the time after which failures expire (0 means never)"),
+    Setting(
+        "immediate-monitor",
+        "boolean",
+        "true",
+        "Runs the configured monitor as soon as the resource's process exits or its address is removed",
+        "This Pacekeeper extension applies to systemd units, built-in agents and the containers of bundles.",
+    ),
     Setting("is-managed", "boolean", "true", "Allows the cluster to start and stop the resource"),
     Setting(
         "maintenance", "boolean", "false", "Prevents the cluster from starting, stopping or monitoring the resource"

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from cib.values.scalars import is_true
+from ipc.immediate_monitor import ENABLED_META
 from ipc.text.integer_parsing import is_number
 from lrmd.messages import AgentName, Operation
 from pengine.graph import CRM_EVENT, RSC_OP, Action, Graph
@@ -138,6 +139,8 @@ def operation_of(action: Action, key: str) -> Operation:
     said = {name: value for name, value in attributes.items() if name.startswith(META)}
     if action.task == "stop" and action.shutdown_lock:
         said[SHUTDOWN_LOCK] = str(action.shutdown_lock)
+    if interval_ms(action):
+        said.setdefault(ENABLED_META, "true")  # The graph names only the exceptions.
     return Operation(
         resource=action.resource.id,
         agent=AgentName(action.resource.standard, action.resource.provider or "", action.resource.type),

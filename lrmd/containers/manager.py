@@ -120,6 +120,10 @@ class HostedContainers:
         environment = {**for_runtime, **ocf_environment(replace(operation, resource=resource))}
         return Launch((container, *words, operation.action), environment, module=_ENTERING, home=identity)
 
+    def is_hosted(self, resource: str) -> bool:
+        """Return whether a resource is a bundle's container in which this executor runs agents."""
+        return resource in self._calls
+
     def watch(self, container: str) -> bool:
         """Watch a container's init process for its exit, and return whether it is known to be running."""
         first = self._watched.get(container)

@@ -97,6 +97,10 @@ class Systemd:
         started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
         return [each for each in parts if each in started and not self._ends_by_itself(each)]
 
+    def main_pid(self, path: str, unit: str) -> int:
+        """Return the pid of a service's main process, or 0 if the unit has none."""
+        return cast("int", self._get(path, _SERVICE, "MainPID")) if unit.endswith(".service") else 0
+
     def is_outdated(self, path: str) -> bool:
         """Return whether a unit's files have changed since systemd loaded them."""
         return bool(self._get(path, _UNIT, "NeedDaemonReload"))

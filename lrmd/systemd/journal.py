@@ -18,13 +18,23 @@ _SECRET = re.compile(r"""((?:passw|pwd|secret|token)\w*=)(?:"[^"]*"|'[^']*'|\S+)
 def recent_messages(units: Sequence[str], since: float) -> str:
     """Return the last few lines that the units' processes logged since a given time, or an empty string."""
     matches = [f"_SYSTEMD_UNIT={unit}" for unit in units]
-    command = ["journalctl", "--quiet", "--no-pager", "--output=cat", f"--since=@{since:.6f}", *matches]
+    return summarise(_query(f"--since=@{since:.6f}", *matches))
+
+
+def was_stopped_on_request(unit: str) -> bool:
+    """Return whether a unit's last job was a stop. systemd itself discards a stopped unit's state."""
+    jobs = (f"JOB_TYPE={kind}" for kind in ("start", "stop"))
+    return _query("--boot", "--lines=1", "--output-fields=JOB_TYPE", "_PID=1", f"UNIT={unit}", *jobs).strip() == "stop"
+
+
+def _query(*arguments: str) -> str:
+    command = ["journalctl", "--quiet", "--no-pager", "--output=cat", *arguments]
     try:
         subprocess.run(["journalctl", "--sync"], capture_output=True, timeout=_ASKING_S, check=False)
         printed = subprocess.run(command, capture_output=True, timeout=_ASKING_S, check=False).stdout
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    return summarise(printed.decode(errors="replace"))
+    return printed.decode(errors="replace")
 
 
 def summarise(printed: str) -> str:

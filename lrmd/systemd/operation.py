@@ -30,7 +30,8 @@ from lrmd.systemd.unit_states import (
     started,
     stopped,
 )
-from ocf.agent import Exit
+from ocf.agent import AgentError, Exit
+from ocf.lib import watch
 
 _AGAIN_S = 0.2
 """The delay between attempts to reach the bus."""
@@ -126,13 +127,15 @@ class _Operation:
 
     def _monitor(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         follows = False
-        while (verdict := self._check(systemd, service)) is None:
+        pids = _main_pids(systemd, service)  # Read first, so that an exit after the check is not missed.
+        while (verdict := self._check(systemd, service, may_postpone=watch.is_immediate_run())) is None:
             if follows:
                 systemd.wait()
             else:
                 _follow(systemd, service)  # Then check again, as the state may have changed before subscribing.
                 follows = True
         if verdict.exit_code == Exit.OK:
+            watch.pids(*(pids if all(pids) and not follows else _main_pids(systemd, service)))
             with contextlib.suppress(OSError, SystemdRefusal):  # The unit is running regardless.
                 if not drop_in.is_ours(service.unit):
                     is_enabled = systemd.is_enabled(service.path)
@@ -140,11 +143,16 @@ class _Operation:
                 self._adopt_running(systemd, service)
         return verdict
 
-    def _check(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
+    def _check(self, systemd: Systemd, service: _Service, *, may_postpone: bool = False) -> UnitVerdict | None:
         """Return the monitor result, or None while the unit is changing state."""
+        states = self._states(systemd, service.needed) or {service.unit: self._state(systemd, service)}
+        if may_postpone and any(_is_changed_deliberately(systemd, *each) for each in states.items()):
+            watch.postpone(self.waits_for)
+        if watch.is_recurring_run() and any(each.has_job and not each.is_running for each in states.values()):
+            return None  # A restart is between its stop and its start.
         if service.needed:
-            return parts_monitored(self._states(systemd, service.needed))
-        state = self._state(systemd, service)
+            return parts_monitored(states)
+        state = states[service.unit]
         verdict = monitored(state)
         return verdict and (by_script(state, service.script, service.ask_script(state)) or verdict)
 
@@ -278,6 +286,21 @@ class _Operation:
         return states
 
 
+def _main_pids(systemd: Systemd, service: _Service) -> list[int]:
+    paths = {unit: systemd.load(unit) for unit in service.needed} or {service.unit: service.path}
+    return [systemd.main_pid(path, unit) for unit, path in paths.items()]
+
+
+def _is_changed_deliberately(systemd: Systemd, unit: str, state: UnitState) -> bool:
+    """Return whether systemd is restarting a unit, or has stopped it on request, as during a package upgrade."""
+    if state.has_job or state.active == "activating":
+        return True
+    if state.is_running or state.is_changing or state.was_killed:
+        return False
+    # The unit may have been started again while the journal was read.
+    return journal.was_stopped_on_request(unit) or systemd.state(systemd.load(unit), unit) != state
+
+
 def _follow(systemd: Systemd, service: _Service) -> None:
     systemd.subscribe([service.path, *map(systemd.load, service.parts)])
 
@@ -340,7 +363,7 @@ def main(argv: Sequence[str]) -> int:
         verdict = operation.with_journal(operation.run(action))
     except _TimedOut:
         verdict = UnitVerdict(Exit.GENERIC, f"{action} timed out: {operation.waits_for}")
-    except OSError as error:
+    except (AgentError, OSError) as error:
         verdict = UnitVerdict(Exit.GENERIC, str(error))
     if verdict.reason:
         sys.stderr.write(f"ocf-exit-reason:{unit}: {verdict.reason}\n")

@@ -53,6 +53,11 @@ class UnitState:
         return self.active in _CHANGING
 
     @property
+    def was_killed(self) -> bool:
+        """Whether the unit failed because its process was killed."""
+        return self.result.startswith(("signal", "core-dump", "oom-kill", "watchdog"))
+
+    @property
     def is_empty(self) -> bool:
         """Whether the unit is active but has no process."""
         return self.is_running and self.sub == "exited"

@@ -19,7 +19,7 @@ from signal import SIGKILL, SIGTERM
 
 from ocf import processes
 from ocf.agent import AgentError, Call, Exit, fail
-from ocf.lib import process_search
+from ocf.lib import process_search, watch
 from ocf.lib.http_client import PageError, fetch
 from ocf.lib.process_search import Entry
 from ocf.lib.run_program import run
@@ -30,6 +30,8 @@ _FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
 _MASTER_TITLE = "nginx: master process "
 _NAME_BYTES = 15
 _POLL_S = 0.1
+_PID_FILE_POLL_S = 0.005
+"""A server writes its pid file just after its start command returns."""
 _RESERVE_S = 1.0
 PAGE_S = 10.0
 """The timeout for fetching a page. With a longer one, the monitor itself would time out without an exit reason."""
@@ -156,7 +158,7 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
         while (found := _server_from_pidfile(plan.pidfile, os.path.realpath(server.program))) is None:
             if time.monotonic() > deadline:
                 fail(Exit.GENERIC, f"{server.program} was started but did not write its pid to {plan.pidfile}")
-            time.sleep(_POLL_S)
+            time.sleep(_PID_FILE_POLL_S)
     found = _record_server(call, server, found)
     while True:
         try:
@@ -197,15 +199,22 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
         if call.is_probe:
             process_search.reject_leftovers(_workers(call, server, _recorded_sessions(call, server)))
         elif noted is not None:
+            if processes.pid_in(noted.pidfile) != noted.main.pid:  # A crash leaves the pid file unchanged.
+                watch.postpone("the server was shut down, and may be restarting", watch.RESTART_S)
             fail(Exit.NOT_RUNNING, f"process {noted.main.pid} has exited")
         return Exit.NOT_RUNNING
     if not found.base:
         found = _record_server(call, server, found)
     else:
         _record_session(call, server, found)  # earlier releases did not record it
-    check(found)
+    try:
+        check(found)
+    except AgentError:
+        watch.postpone("a new server process is starting")
+        raise
     if not call.is_probe:
         _follow_rotation(call, server, found)
+    watch.processes(found.main)
     return Exit.OK
 
 

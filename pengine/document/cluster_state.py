@@ -149,6 +149,8 @@ class HistoryEntry(msgspec.Struct):
     migrate_target: str | None
     exit_reason: str | None = None
     tolerated: ToleratedFailures | None = None
+    immediate: bool | None = None
+    """The `immediate-monitor` setting of an active monitor, or None if the setting cannot affect it."""
 
 
 class ResourceHistory(msgspec.Struct):

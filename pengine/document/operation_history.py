@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.values.scalars import leading_integer
 from cib.values.xml_element_interface import Element
+from ipc.immediate_monitor import IMMEDIATE_MONITOR, from_attribute
 from ipc.tolerated_failures import TOLERATED_FAILURES, ToleratedFailures
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 
@@ -53,4 +54,5 @@ def _history_entry(op: Element) -> HistoryEntry:
         migrate_target=get("migrate_target"),
         exit_reason=get("exit-reason"),
         tolerated=ToleratedFailures.from_attribute(tolerated, call_id, last_change) if tolerated else None,
+        immediate=from_attribute(immediate, call_id) if (immediate := get(IMMEDIATE_MONITOR)) else None,
     )

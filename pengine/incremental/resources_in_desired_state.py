@@ -11,7 +11,7 @@ may require an action for another.
 from __future__ import annotations
 
 from pengine.constants import BUNDLE, GROUP, OPTIONAL, PRIMITIVE, PROMOTED, RESCHEDULE, STARTED, STOPPED, UNKNOWN
-from pengine.transition.recurring_operations import is_recurring
+from pengine.transition.recurring_operations import is_recurring, outdated_monitors
 from pengine.working_set.action_creation import can_fence
 from pengine.working_set.cluster_model import Cluster, Resource
 from pengine.working_set.resources import parse_role
@@ -141,6 +141,7 @@ class _Search:
             and node.available()
             and not _is_special(resource)
             and self._has_its_monitors(resource, role)
+            and not outdated_monitors(self._cluster, resource, node)
         )
 
     def _has_its_monitors(self, resource: Resource, role: int) -> bool:

@@ -5,6 +5,8 @@ Source: Pacemaker Explained, "Monitoring resources for failure".
 
 from __future__ import annotations
 
+from cib.values.scalars import is_false
+from ipc.immediate_monitor import IMMEDIATE_MONITOR
 from pengine.constants import (
     FIRST_IMPLIES_THEN,
     OPTIONAL,
@@ -85,10 +87,39 @@ def _add_for_active_role(cluster: Cluster, resource: Resource, start: Action, op
     monitor = request(cluster, resource, key, operation.name, node, optional, operation.interval_ms)
     if not start.flags & RUNNABLE or node is None or not node.online or node.unclean:
         monitor.clear(RUNNABLE)
+    elif cluster.state.as_run:
+        _apply_immediate_setting(cluster, resource, monitor, node)
     if resource.placement.next_role == PROMOTED:
         monitor.meta["op_target_rc"] = "8"
     if node is None or resource.managed:
         _order_monitor(cluster, resource, key, monitor)
+
+
+def _apply_immediate_setting(cluster: Cluster, resource: Resource, monitor: Action, node: Node) -> None:
+    """Pass `immediate-monitor` to a monitor, and replace an active monitor that has the other setting."""
+    if _wants_immediate(resource):
+        monitor.meta.pop(IMMEDIATE_MONITOR, None)  # It is not an attribute of operations.
+    else:
+        monitor.meta[IMMEDIATE_MONITOR] = "false"
+    if monitor.interval_ms in outdated_monitors(cluster, resource, node):
+        monitor.clear(OPTIONAL)
+
+
+def outdated_monitors(cluster: Cluster, resource: Resource, node: Node) -> list[int]:
+    """Return the intervals of a resource's monitors that run with an outdated `immediate-monitor` setting."""
+    if not cluster.state.as_run or resource.found.failed:  # A new monitor would count the failure again.
+        return []
+    history = cluster.history(resource.history_id or resource.id, node.name.lower())
+    return [
+        entry.interval_ms
+        for entry in (history.entries if history is not None else ())
+        if entry.immediate is not None and entry.immediate != _wants_immediate(resource)
+    ]
+
+
+def _wants_immediate(resource: Resource) -> bool:
+    """Return whether events should trigger the monitor. An administrator may be restarting an unmanaged resource."""
+    return resource.managed and not is_false(resource.meta.get(IMMEDIATE_MONITOR, "true"))
 
 
 def _is_running(resource: Resource, start: Action, key: str, node: Node | None) -> bool:

@@ -17,7 +17,7 @@ from lab.simulator.nodes.process import SimulatedProcess, SimulatedSocket
 from lab.simulator.nodes.supervisor import SimulatedSupervisor, SupervisorHost
 from lab.simulator.nodes.watchdog import SimulatedWatchdog
 from lab.simulator.tiebreakers import ArbiterMachine, Router
-from lrmd.events import ContainerDied
+from lrmd.events import TargetLost
 
 RECONNECT_MS = 100
 WELCOME_MS = 20_000
@@ -158,7 +158,7 @@ class SimulatedMachine(SupervisorHost):
 
     def container_died(self, resource: str) -> None:
         if self.executor is not None:
-            self.executor.post(ContainerDied(resource))
+            self.executor.post(TargetLost(resource, "the container has exited"))
 
     def processes(self) -> list[SimulatedProcess]:
         """Return the machine's live processes."""

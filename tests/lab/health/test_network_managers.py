@@ -59,6 +59,7 @@ def test_the_advice_protects_the_address(program):
         lab.wait_for("the address is removed", lambda: not survives())
         lab.wait_for("lan is configured", lambda: "10.4.0.1/" in run("ip address"))
         run("crm configure property stonith-enabled=false")
+        run("crm configure rsc_defaults immediate-monitor=false")  # A recovery would hide the removal.
         run("crm -w configure primitive vip ocf:pacekeeper:IPaddr2 ip=10.4.0.100 op monitor interval=1h")
 
         finding = findings()["surroundings.address-removal"]

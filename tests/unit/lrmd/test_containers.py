@@ -1,7 +1,7 @@
 """The executor's handling of resources inside bundle containers."""
 
 from ipc.supervision import StopEverything
-from lrmd.events import ContainerDied, EndExecutor, RebootNode
+from lrmd.events import EndExecutor, RebootNode, TargetLost
 from tests.unit.lrmd.node import Node, operation
 
 BOX, INNER = "b-podman-0", "db@b-0"
@@ -44,8 +44,8 @@ def test_an_operation_that_outlasts_its_container_leaves_nothing_active() -> Non
 
 def test_a_container_that_died_is_monitored_at_once() -> None:
     node = running()
-    node.give(ContainerDied(BOX))
-    node.give(ContainerDied("unknown"))
+    node.give(TargetLost(BOX, "exited"))
+    node.give(TargetLost("unknown", "exited"))
     node.end(BOX, 7)
     assert node.begun == [f"{BOX} monitor"]
     assert node.told()[-1] == f"{BOX} monitor DONE 7"

@@ -471,6 +471,15 @@ def where_a_resource_runs_that_starts_slowly_on_one_node(setting):
     return _slow_start(setting, for_s=12).where("a")
 
 
+@effect("resource", "immediate-monitor", {None: [0], "false": [8]})
+def when_a_crashed_resource_is_stopped(setting):
+    stage = Watched(f"{UNFENCED}; defaults rsc priority=0 {setting}; {A}; {ON_N3}").up()
+    stage.process_dies("n3", "a")
+    stage.machines["n3"].container_died("a")
+    stage.run(10_000)
+    return stage.times("stop a", since=2020)
+
+
 @effect("operation", "tolerated-failures", {None: 10, "2": 30})
 def when_a_failing_monitor_causes_a_stop(setting):
     stage = Watched(f"{UNFENCED}; {A} {setting}; {ON_N3}").up()
