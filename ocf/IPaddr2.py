@@ -17,9 +17,10 @@ from typing import NamedTuple
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.lib import arp, iproute
+from ocf.lib import arp, iproute, watch
 from ocf.lib.machine_addresses import why_permanent
 from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
+from ocf.lib.network_reconfiguration import postpone_until_usable
 from ocf.state_file import read_state, write_state
 
 _LABEL_BYTES = 15
@@ -578,7 +579,9 @@ def _monitor(call: Call) -> Exit:
     with _kernel(call) as kernel:
         found = _present(call, kernel, wanted)
         if not found:
+            postpone_until_usable(kernel, wanted.nic, "" if wanted.nic and wanted.prefix else wanted.ip)
             return Exit.NOT_RUNNING
+        watch.address(wanted.ip)
         _reject_permanent(call, wanted, found)
         interface = kernel.interface(wanted.nic or found[0].interface)
     if interface is None or interface.index != found[0].index:
