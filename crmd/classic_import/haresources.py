@@ -284,7 +284,7 @@ def parse_resource(word: str, line: int) -> Resource:
 
 def _service_address(word: str, script: str, spec: str, line: int) -> ServiceAddress:
     address, *parts = spec.split("/")
-    rest = [part for part in parts[:-1] if part] + parts[-1:]  # The classic script ignores doubled slashes.
+    rest = [part for part in parts if part] or parts  # The classic script ignores doubled and trailing slashes.
     if not _is_address(address):
         raise BadResource(f"{script}: not an IPv4 address", address, ADDRESS_FORM)
     prefix = _prefix(rest.pop(0)) if rest and (rest[0] == parts[0] or rest[0].isdigit()) else None
@@ -321,6 +321,7 @@ def _check_address(text: str, prefix: int | None, broadcast: str | None) -> None
 def _address6(word: str, line: int) -> Script:
     """Parse an IPv6addr resource. The address is a single argument even if it contains `::`."""
     spec = word.partition("::")[2]
+    spec = spec.removesuffix("/") if spec.count("/") > 1 else spec
     address, *rest = spec.split("/")
     if not _is_ipv6(address):
         raise BadResource("IPv6addr: not an IPv6 address", address, ADDRESS6_FORM)

@@ -57,6 +57,8 @@ def test_the_tutorials_line_with_nfs() -> None:
     ("word", "expected"),
     [
         ("10.0.0.1", ("IPaddr", None, None, None, None)),
+        ("IPaddr::10.0.0.1/24/eth0/", ("IPaddr", 24, "eth0", None, None)),
+        ("10.0.0.1/24/", ("IPaddr", 24, None, None, None)),
         ("10.0.0.1/24", ("IPaddr", 24, None, None, None)),
         ("10.0.0.1/255.255.0.0", ("IPaddr", 16, None, None, None)),
         ("10.0.0.1/24/10.0.0.210", ("IPaddr", 24, None, None, "10.0.0.210")),
@@ -72,6 +74,11 @@ def test_address_formats(word: str, expected: tuple[str, int | None, str | None,
     assert isinstance(found, ServiceAddress)
     assert found.address == "10.0.0.1"
     assert (found.script, found.prefix, found.device, found.label, found.broadcast) == expected
+
+
+def test_an_ipv6_address_may_have_a_trailing_slash() -> None:
+    (found,) = lines("node1 IPv6addr::2001:db8::1/64/eth0/")[0].resources
+    assert found.arguments == ("2001:db8::1/64/eth0",)
 
 
 def test_continued_lines_comments_and_several_lines() -> None:
