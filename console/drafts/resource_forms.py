@@ -33,9 +33,7 @@ def primitive_parts(thing: Primitive, agent: AgentSpec | None, metadata: AgentMe
     is_device = agent is not None and agent.standard == "stonith"
     by_others = CLUSTER_SUPPLIED_PARAMETERS if is_device else frozenset[str]()
     required = [
-        each.name
-        for each in parameters
-        if each.required and not each.deprecated and each.name not in by_others and thing.agent is not None
+        each.name for each in parameters if each.must_be_set and each.name not in by_others and thing.agent is not None
     ]
     if is_device:
         known = sorted(known, key=lambda each: each.name not in _OF_DEVICES)

@@ -43,6 +43,11 @@ class AgentParameter(Struct, frozen=True):
     same_as: tuple[str, ...] = ()
     """Equivalent parameters: the old names of a current parameter, or the replacement of a deprecated one."""
 
+    @property
+    def must_be_set(self) -> bool:
+        """Whether a resource must set the parameter. Some agents mark a parameter with a default as required."""
+        return self.required and not self.deprecated and not self.default
+
 
 class AdvisedAction(Struct, frozen=True):
     """An agent action with its recommended timeout, interval and role."""

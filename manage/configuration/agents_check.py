@@ -6,6 +6,7 @@ Schema validation cannot detect these errors, which would otherwise appear later
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from difflib import get_close_matches
 from functools import cache
 from typing import Protocol
 
@@ -129,7 +130,10 @@ def _check_agent(
 
 
 def _unknown_operations(copy: WorkingCopy, element: Element, source: Element, metadata: AgentMetadata) -> list[Report]:
-    """Report operations that are neither standard nor in the agent's metadata. Only new recurring ones are errors."""
+    """Report operations that are neither standard nor in the agent's metadata.
+
+    An agent may implement an action that its metadata omits, so only a new, misspelt monitor is an error.
+    """
     known = {*STANDARD_OPERATIONS, "status", *(action.name for action in metadata.actions)}
     reports = []
     for holder in dict.fromkeys((element, source)):
@@ -142,7 +146,8 @@ def _unknown_operations(copy: WorkingCopy, element: Element, source: Element, me
             old = find_by_id(configuration_in(copy.base), holder.get("id", ""))
             is_new = old is None or name not in _operation_names(old)
             recurs = any(op.get("name") == name and interval_ms_or(op.get("interval"), 0) for op in holder.iter("op"))
-            reports += [report] if is_new and recurs else as_warnings([report])
+            is_typo = not name.startswith("monitor") and get_close_matches(name.lower(), ["monitor"], cutoff=0.8)
+            reports += [report] if is_new and recurs and (is_role or is_typo) else as_warnings([report])
     return reports
 
 
@@ -227,8 +232,7 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
         names = {parameter.name, *parameter.same_as}
         names |= {each.name for each in metadata.parameters if parameter.name in each.same_as}
         from_cluster = standard == "stonith" and not names.isdisjoint(CLUSTER_SUPPLIED_PARAMETERS)
-        needed = parameter.required and not parameter.deprecated
-        if needed and names.isdisjoint(given) and not by_reference and not from_cluster:
+        if parameter.must_be_set and names.isdisjoint(given) and not by_reference and not from_cluster:
             text = f"the agent needs the parameter '{parameter.name}' ({parameter.short or parameter.kind})"
             reports.append(Report("agent.parameter.missing", "error", text, "primitive", identifier))
     for name in sorted(given - known):

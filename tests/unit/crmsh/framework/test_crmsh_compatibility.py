@@ -70,6 +70,12 @@ def test_trace_finds_an_interval_in_another_spelling(cib):
     assert run(cib, MONITORED, "resource trace s monitor 60", "configure show s").out.count("op monitor") == 2
 
 
+@pytest.mark.parametrize(("name", "severity"), [("vacuum", "warning"), ("monitor2", "warning"), ("montior", "error")])
+def test_an_operation_that_the_metadata_omits_is_accepted_unless_it_is_a_misspelt_monitor(name, severity):
+    reports = check_agents(edited(f"{STATEFUL} op {name} interval=10s"), None)
+    assert [each.severity for each in reports if each.code == "agent.operation.unknown"] == [severity]
+
+
 def test_unknown_operation_is_an_error_only_if_it_is_new_and_recurring():
     copy = edited(f"{STATEFUL} op monitor_Slave interval=10s")
     once = edited(f"{STATEFUL} op monitor_Slave timeout=10s")
