@@ -71,7 +71,7 @@ class UndeclaredValues:
     def __init__(self, old: Element, new: WorkingCopy, obscure: tuple[str, ...] = PATTERNS) -> None:
         self._obscure = obscure
         self._old, self._new, self._document = old, new, new.document
-        self._values = list(owned_values(old))
+        self._values = list(owned_values(old, new.root))
         self._holders = holders_of(new.root)
         self.kept: list[OperatorState] = []
         self.lost: list[OperatorState] = []
@@ -87,7 +87,7 @@ class UndeclaredValues:
     def keep_cluster_state(self) -> None:
         """Replace the new configuration's copies of cluster and agent state with the current state."""
         self._update_outdated_values()
-        present = {(each.key, each.value) for each in owned_values(self._new.root)}
+        present = {(each.key, each.value) for each in owned_values(self._new.root, self._old)}
         for each in self._values:
             if each.owner is Owner.CLUSTER and (each.key, each.value) not in present:
                 self._keep_node(each.holder)
@@ -138,7 +138,7 @@ class UndeclaredValues:
         current = {(each.key, each.value) for each in self._values}
         of_cluster = {each.key: each for each in self._values if each.owner is Owner.CLUSTER}
         has_resources, current_ids = self._old.find("resources/*") is not None, ids_in(self._old)
-        for each in list(owned_values(self._new.root)):
+        for each in list(owned_values(self._new.root, self._old)):
             is_state = each.key in of_cluster or (each.owner is Owner.CLUSTER and has_resources)
             if is_state and (each.key, each.value) not in current:
                 self.ignored.append(_state_of(each, each.holder, self._obscure).text)
@@ -164,7 +164,7 @@ class UndeclaredValues:
         identifies them as written by `apply`.
         """
         of_cluster = {each.key for each in self._values if each.owner is Owner.CLUSTER}
-        for each in list(owned_values(self._new.root)):
+        for each in list(owned_values(self._new.root, self._old)):
             is_new = (each.key, each.value) not in undeclared
             # Other programs address the standard cluster options by their usual IDs.
             is_option = each.holder == PROPERTIES and each.owner is not Owner.UNKNOWN

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import Enum, auto
 from zlib import crc32
 
@@ -13,11 +13,11 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, parent_of, tag_of
 from cib.typed_views.claims import SAVED_PREFIX
-from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, PROMOTION_SCORE, ROLLING_RESTART
+from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, ROLLING_RESTART
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import is_false, is_true
 from ipc.access.secret_files import MARK
-from ipc.bundle_mounts import REPLICATION
+from manage.configuration.agent_state import ConfiguredAgents, may_be_agent_state
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.sections import RESOURCES, object_id
 from manage.language.secret_values import shown
@@ -48,11 +48,6 @@ _PROCEDURES = (DRILL, ROLLING_RESTART)
 PROCEDURE_SETS = ("drill-", "rolling-")
 """The ID prefixes of the attribute sets that these procedures create and delete."""
 _CLUSTER_ATTRIBUTES = (*_PROCEDURES, LEFT_RUNNING, OTHER_MANAGER, "certificate", "pacekeeper-adopts")
-_AGENT_STATE = re.compile(
-    rf"({PROMOTION_SCORE}|rmq-node-attr-|db2hadr_|azure-events|hostName_|hana_\w\w\w_|lpa_\w\w\w_).*"
-    rf"|.*(-data-status|{REPLICATION})"
-)
-"""The permanent attributes of PAF, RabbitMQ, Db2, the Azure agents, SAP HANA, pgsql, MySQL and Redis."""
 _MEASURING_AGENTS, _MEASURED = ("VirtualDomain", "Xen"), ("cpu", "hv_memory", "host_memory")
 _OPERATOR_META = ("target-role", "is-managed", "maintenance")
 _CLUSTER_CONSTRAINTS = ("cli-ban-rolling-", "drbd-fence-by-handler-")
@@ -114,11 +109,13 @@ def holders_of(configuration: Element) -> dict[Holder, Element]:
     return found
 
 
-def owned_values(configuration: Element) -> Iterator[OwnedValue]:
+def owned_values(configuration: Element, other: Element | None = None) -> Iterator[OwnedValue]:
     """Yield the values that the cluster, an agent or an administrator may have set at run time.
 
     All other values, including any that depend on a rule, are controlled by the file given to `crm configure apply`.
+    If one configuration replaces an `other`, the agents of both own their state.
     """
+    agents = ConfiguredAgents([configuration] if other is None else [configuration, other])
     holders = {element: key for key, element in holders_of(configuration).items()}
     for attribute_set in configuration.iter(
         "cluster_property_set", "instance_attributes", "meta_attributes", "utilization"
@@ -130,19 +127,19 @@ def owned_values(configuration: Element) -> Iterator[OwnedValue]:
             name, value = pair.get("name", ""), pair.get("value")
             if value is None:
                 continue
-            owner = _owner(element, tag_of(attribute_set), name, value)
+            owner = _owner(element, tag_of(attribute_set), name, value, agents)
             if owner is not None and not has_rule(attribute_set):
                 yield OwnedValue(holders[element], attribute_set, pair, name, value, owner)
 
 
-def is_cluster_attribute(name: str) -> bool:
-    """Return whether the cluster or a known agent stores its state in the permanent attribute with this name."""
-    return name in _CLUSTER_ATTRIBUTES or name.startswith(SAVED_PREFIX) or _AGENT_STATE.fullmatch(name) is not None
+def is_cluster_attribute(name: str, is_agent_state: Callable[[str], bool] = may_be_agent_state) -> bool:
+    """Return whether the cluster or an agent, by default any known one, stores its state in a permanent attribute."""
+    return name in _CLUSTER_ATTRIBUTES or name.startswith(SAVED_PREFIX) or is_agent_state(name)
 
 
-def _owner(holder: Element, set_tag: str, name: str, value: str) -> Owner | None:
+def _owner(holder: Element, set_tag: str, name: str, value: str, agents: ConfiguredAgents) -> Owner | None:
     if holder.tag in ("crm_config", "node"):
-        if set_tag != "utilization" and is_cluster_attribute(name):
+        if set_tag != "utilization" and is_cluster_attribute(name, agents.own):
             return Owner.CLUSTER
         return _node_attribute_owner(holder, name, value) if holder.tag == "node" else _property_owner(name)
     if set_tag == "meta_attributes":

@@ -27,6 +27,7 @@ def test_a_shadow_commit_keeps_a_promotion_score_that_changed_during_the_review(
     target, agent = FileBackend(str(tmp_path / "cib.xml")), WorkingCopy(copy.base)
     copy.delete(["web"])
     assert plan_replacement(copy.cib, target).removal().of_all.startswith("web is running")
+    agent.enter("clone dbs db meta promotable=true")
     agent.enter("node alpha attributes master-db=1001")
     commit(agent, target)
     commit_shadow(copy.cib, target, force=False)
