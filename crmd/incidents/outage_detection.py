@@ -220,7 +220,7 @@ class IncidentBuilder:
         A service is reported without parts as soon as its target role changes, but their results are still to come.
         """
         name = service.name
-        if service.state != "off" or service.is_found_down or not (self._is_served(name) or name in self._stopped):
+        if service.state != "off" or service.is_stop_complete or not (self._is_served(name) or name in self._stopped):
             return service
         parts = self._services[name].parts
         return replace(service, parts=tuple(replace(p, nodes=tuple(self._places.get(p.name, ()))) for p in parts))
@@ -378,7 +378,7 @@ class IncidentBuilder:
         name = service.name
         if service.state == "off":
             self._switched_off(name, at)
-            if service.is_found_down:
+            if service.is_stop_complete:
                 self._found_stopped(name, at)
         elif service.state == "unknown":
             if self._is_served(name):

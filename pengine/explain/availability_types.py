@@ -25,6 +25,7 @@ _TIMED_OUT, _NOT_RUNNING = 2, 7
 class ServicePart(Struct, frozen=True, array_like=True):
     """A primitive that a service needs, and the nodes on which it is healthy in the required role."""
 
+    # Programs unpack the JSON array, so never add a field.
     name: str
     nodes: tuple[str, ...]
     promoted: bool
@@ -75,6 +76,8 @@ class Service(Struct, frozen=True):
     """
     connecting: tuple[str, ...] = ()
     """The remote nodes whose connections the service is waiting for."""
+    is_stop_complete: bool = False
+    """Whether a service in the state `off` has finished stopping."""
 
     @property
     def nodes(self) -> tuple[str, ...]:

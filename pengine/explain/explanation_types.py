@@ -91,10 +91,13 @@ class PartView(msgspec.Struct):
     causes: list[Reason]
     nodes: list[NodeScore]
     actions: list[ActionView]
-    promotion: Reason | None = None
+    promotion: Reason | None = msgspec.field(default=None, name="promotion_cause")
+    """Why the instance is or is not promoted. Later releases may add kinds."""
     ignored: list[str] = []
     """The colocations that were ignored because they would have excluded every node."""
     retry: StartRetry | None = None
+    promotion_outcome: Reason | None = msgspec.field(default=None, name="promotion")
+    """How the instance's promotion priority decides its role, regardless of what caused that priority."""
 
     @property
     def destination(self) -> str | None:

@@ -6,7 +6,7 @@ against its own source, and never inferred from the priority.
 
 from __future__ import annotations
 
-from cib.values.scalars import format_score
+from cib.values.scalars import MINUS_INFINITY, format_score
 from pengine.constants import PROMOTED, UNPROMOTED
 from pengine.explain.ban_reasons import ticket_reason, unmanaged_ancestor, withheld_promotion
 from pengine.explain.explanation_types import Reason
@@ -16,15 +16,18 @@ from pengine.placement.locations import replica_score
 from pengine.placement.promotion import promotion_score
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
+_BY_PRIORITY = ("promotion-banned", "promotion-negative", "promotion-lower", "promotion-none")
 
-def promotion_reason(cluster: Cluster, primitive: Resource) -> Reason | None:
-    """Return the reason for a primitive's next role, or None unless it is placed as part of a promotable clone."""
+
+def promotion_outcome(cluster: Cluster, primitive: Resource) -> Reason | None:
+    """Return the rule that decides a primitive's next role, or None unless it is placed in a promotable clone.
+
+    Programs match the kinds of this result, so add a new kind to `promotion_reason` instead.
+    """
     clone, node = primitive.top(), primitive.placement.assigned
     if not clone.settings.promotable or node is None or primitive.placement.next_role < UNPROMOTED:
         return None
-    instance = primitive
-    while instance.parent is not None and instance.parent is not clone:
-        instance = instance.parent
+    instance = _instance(primitive)
     if primitive.placement.next_role == PROMOTED:
         rivals = (each for each in clone.children if each is not instance and not each.removed)
         others = ", ".join(f"{each.id}: {_priority(each)}" for each in rivals)
@@ -33,6 +36,20 @@ def promotion_reason(cluster: Cluster, primitive: Resource) -> Reason | None:
         return ticket_reason(cluster, withheld.ticket, withheld.id, "promotion-ticket")
     if not cluster.quorate and cluster.quorum_policy in ("freeze", "demote"):
         return Reason("promotion-no-quorum")
+    if instance.placement.promotion_priority <= MINUS_INFINITY:
+        return Reason("promotion-banned", detail=_priority(instance))
+    if instance.placement.promotion_priority < 0:
+        return Reason("promotion-negative", primitive.base_id, detail=_priority(instance), node=node.name)
+    promoted = [f"{each.id} ({_priority(each)})" for each in clone.children if each.placement.next_role == PROMOTED]
+    return Reason("promotion-lower" if promoted else "promotion-none", ", ".join(promoted), detail=_priority(instance))
+
+
+def promotion_reason(cluster: Cluster, primitive: Resource) -> Reason | None:
+    """Return the setting, score or constraint behind `promotion_outcome`."""
+    outcome, node = promotion_outcome(cluster, primitive), primitive.placement.assigned
+    if outcome is None or node is None or outcome.kind not in _BY_PRIORITY:
+        return outcome
+    clone, instance = primitive.top(), _instance(primitive)
     if primitive.settings.target_role == UNPROMOTED:
         return Reason("promotion-target-role", clone.outermost().id)
     if not primitive.managed:
@@ -41,8 +58,15 @@ def promotion_reason(cluster: Cluster, primitive: Resource) -> Reason | None:
         return Reason("promotion-max", clone.outermost().id)
     if instance.placement.promotion_priority < 0:
         return _why_negative(cluster, primitive, instance, node)
-    promoted = [f"{each.id} ({_priority(each)})" for each in clone.children if each.placement.next_role == PROMOTED]
-    return Reason("promotion-lower" if promoted else "promotion-none", ", ".join(promoted), detail=_priority(instance))
+    return outcome
+
+
+def _instance(primitive: Resource) -> Resource:
+    """Return the clone instance that is or contains a primitive."""
+    clone, instance = primitive.top(), primitive
+    while instance.parent is not None and instance.parent is not clone:
+        instance = instance.parent
+    return instance
 
 
 def awaits_promotion_score(cluster: Cluster, clone: Resource) -> bool:

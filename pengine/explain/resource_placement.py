@@ -35,7 +35,7 @@ from pengine.explain.ban_reasons import (
     withheld_promotion,
 )
 from pengine.explain.explanation_types import ActionView, Explanation, NodeScore, PartView, Reason
-from pengine.explain.promotion_reasons import promotion_reason
+from pengine.explain.promotion_reasons import promotion_outcome, promotion_reason
 from pengine.status.failed_starts import recorded_name
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
@@ -140,6 +140,7 @@ class _Explainer:
             promotion_reason(self._cluster, resource),
             list(dict.fromkeys(ignored)),
             self._cluster.start_retries.get(recorded_name(resource)) if target is None else None,
+            promotion_outcome(self._cluster, resource),
         )
 
     def _is_reported(self, view: NodeScore) -> bool:

@@ -264,7 +264,7 @@ class _ServiceStatus:
         active = [each for each in self._all if each.found.running_on]
         nodes = _listed(_unique(node.name for each in active for node in each.found.running_on))
         if not active:
-            return replace(plain, state="off", text="is stopped on request", is_found_down=True)
+            return replace(plain, state="off", text="is stopped on request", is_stop_complete=True)
         if any(each.found.blocked or not each.managed for each in active):
             return replace(
                 plain, state="off", text=f"should be stopped but is still active on {nodes}", cause=self._trouble()

@@ -467,7 +467,7 @@ def test_the_timeline_of_many_services_stays_short():
 def test_slow_operations_do_not_turn_a_restart_into_a_lasting_stop():
     chronicle, stopping = watching(), Service("mail", "off", False, "", ("mail",))
     look(chronicle, [], stopping, 10_000)
-    stopped = msgspec.structs.replace(stopping, is_found_down=True)
+    stopped = msgspec.structs.replace(stopping, is_stop_complete=True)
     look(chronicle, [done(410_000, "stop", "n3", took=400_000)], stopped, 410_250)
     look(chronicle, [], mail(), 420_000, idle=False)
     (incident,) = look(chronicle, [done(820_000, "start", "n3", took=400_000)], mail("n3"), 820_250)
