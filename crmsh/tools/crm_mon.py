@@ -169,8 +169,6 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     if not backend.live:
         show_options.sections -= {"unserved"} - _asked_for(given)
     simple = given.has("simple")
-    if simple and call.as_xml:
-        raise UsageError("--simple-status cannot be combined with XML output")
     # Only text output is refreshed continuously. Structured formats are printed once.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
