@@ -38,6 +38,7 @@ from ipc.log.record import Note, render
 from ipc.module_command import module_command
 from ipc.transport.unix_sockets import Listener
 from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
+from manage.common.compatibility import level_environment
 
 PRUNE_INTERVAL_S = 2.0
 """The interval between checks for connections whose session has ended."""
@@ -168,7 +169,7 @@ class PrivilegedProcess:
         return await asyncio.create_subprocess_exec(
             *command, *(msgspec.json.encode(each).decode() for each in (handed, self._serving)),
             pass_fds=msgspec.structs.astuple(handed),
-            stdin=asyncio.subprocess.DEVNULL, env=environment, cwd="/",
+            stdin=asyncio.subprocess.DEVNULL, env=environment | level_environment(), cwd="/",
         )  # fmt: skip
 
     def _needs_other_certificate(self) -> bool:

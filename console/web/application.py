@@ -60,6 +60,7 @@ from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from manage.simulation.placement_explanation import ExplainedPlacement, with_claims
+from manage.status.published_services import published_services
 
 
 class Help:
@@ -151,7 +152,7 @@ def application(engine: PageThread, memory: int | None = None) -> Starlette:
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
             data("/health", lambda p, r: health(p)),
-            data("/services", lambda p, r: ServiceList(p.brief_status.summary.state, p.brief_status.services)),
+            data("/services", _services),
             data("/resources", lambda p, r: filter_resources(p, _choice(r))),
             data("/resources/{name}", lambda p, r: resource_details(p, _name(r))),
             data("/resources/{name}/explanation", _explanation),
@@ -226,6 +227,10 @@ def _resources(snapshot: Snapshot, request: Request) -> dict[str, object]:
 
 def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {"graph": resource_graph(snapshot, _text(request)), "text": _text(request), "lay_out": lay_out}
+
+
+def _services(snapshot: Snapshot, _request: Request) -> ServiceList:
+    return ServiceList(snapshot.brief_status.summary.state, published_services(snapshot.brief_status.services))
 
 
 def _explanation(snapshot: Snapshot, request: Request) -> ExplainedPlacement:

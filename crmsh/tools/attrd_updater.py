@@ -15,6 +15,7 @@ from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positiona
 from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from ipc import exit_codes
 from manage.actions.nodes import Lifetime
+from manage.common.compatibility import Conflict
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.tool_error import Failure
 
@@ -188,7 +189,8 @@ def _query(call: ToolCall, client: Client) -> int:
     if node and not values and any(_values(client, "", each) for each in names):
         values = {node: ""}  # agents treat an error as a cluster failure, and an empty value as unset
     if not values:
-        raise Failure(exit_codes.CONFIG, f"Could not query value of {name}: attribute does not exist")
+        code = NO_SUCH if Conflict.MISSING_ATTRIBUTE.is_old() else exit_codes.CONFIG
+        raise Failure(code, f"Could not query value of {name}: attribute does not exist")
     for host, value in values.items():
         if call.as_xml:
             call.root.add("attribute", name=name, value=value, host=host)

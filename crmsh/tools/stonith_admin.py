@@ -23,10 +23,12 @@ from manage.actions.edit_configuration import read_copy
 from manage.actions.fence_device_queries import query_devices
 from manage.actions.fence_node import request_fencing
 from manage.agents.metadata import agent_types, as_device, run_fence_agent
+from manage.common.compatibility import Conflict
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
 from manage.common.tool_error import Failure
+from manage.common.xml_result import XmlTag
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.controller_status import fencing_views
@@ -240,6 +242,8 @@ def _fence(call: ToolCall, key: str) -> int:
     try:
         request_fencing(client, target, action, timeout_ms, skip_delays)
     except ClientError as error:
+        if Conflict.FAILED_FENCING.is_old():
+            raise
         raise ClientError(_FAILURE_CODES.get(error.cause, error.rc), error.text, error.details) from error
     return exit_codes.OK
 
@@ -357,7 +361,8 @@ def _validate(call: ToolCall, agent: str) -> int:
     done = run_fence_agent(agent, "validate-all", _parameters(call), _query_timeout_ms(call), device)
     errors = done.err or (f"{done.reason}\n" if done.code and done.reason else "")
     if call.as_xml:
-        checked = call.root.add("validate", agent=agent, valid=not done.code, device=device or None)
+        standard = "stonith" if Conflict.FENCING_XML.is_old() else None
+        checked = call.root.add("validate", agent=agent, class_=standard, valid=not done.code, device=device or None)
         said = checked.add("command", code=done.code)
         for source, text in (("stdout", done.out), ("stderr", errors)):
             if text:
@@ -393,8 +398,10 @@ def _history(call: ToolCall) -> int:
     if given.has("last"):
         records = sorted((each for each in records if each.has_fenced), key=lambda each: -each.when)[:1]
         _last_fenced(call, target, records)
-    elif call.as_xml:
-        _history_xml(call, records)
+    if call.as_xml and Conflict.FENCING_XML.is_old():
+        _add_events(call.root.add("fence_history", target=target), records)
+    elif call.as_xml and not given.has("last"):
+        _add_events(call.root.add("list", name="Fencing history", count=len(records)), records)
     for record in records:
         device = f", device={record.device}" if record.device and given.has("verbose") else ""
         call.print_text(f"{fencing_line(record)}{device}\n")
@@ -415,10 +422,9 @@ def _last_fenced(call: ToolCall, target: str, records: list[FencingView]) -> Non
         call.print_text(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
 
 
-def _history_xml(call: ToolCall, records: list[FencingView]) -> None:
-    below = call.root.add("list", name="Fencing history", count=len(records))
+def _add_events(parent: XmlTag, records: list[FencingView]) -> None:
     for record in records:
-        below.add(
+        parent.add(
             "fence_event", action=record.action, target=record.target, client=record.client,
             origin=record.origin, status=record.state.value, extended__status=record.state.value,
             delegate=record.executed_by or None, completed=format_timestamp(record.when) if record.when else None,

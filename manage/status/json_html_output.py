@@ -22,6 +22,7 @@ from manage.status.model import (
     StatusSummary,
     TicketView,
 )
+from manage.status.published_services import published_services
 from manage.status.text import render_text
 from pengine.explain.availability_types import Service
 
@@ -103,7 +104,7 @@ def status_document(status: ClusterStatus, options: ShowOptions) -> Status:
     """Return the parts of the status that `options` selects."""
     body = Status(
         summary=status.summary,
-        services=status.services,
+        services=published_services(status.services),
         under_way=status.under_way,
         fencing=status.fencing,
         notes=status.advice,
