@@ -8,6 +8,8 @@ from types import CodeType, ModuleType
 
 WITHOUT_GATE = ("crmd/claims/gate.py", "if conflicts:", "if False:")
 """Disables the claim gate, which would otherwise prevent the harm that many other mutations cause."""
+APPLIED: list[tuple[str, str, str]] = []
+"""The mutations of this process, for a test that must repeat them in a child process."""
 
 
 def mutated_code(path: Path, right: str, wrong: str) -> CodeType:
@@ -38,3 +40,4 @@ def mutate_on_import(file: str, right: str, wrong: str) -> None:
             return spec
 
     sys.meta_path.insert(0, Finder())
+    APPLIED.append((file, right, wrong))
