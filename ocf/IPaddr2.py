@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
@@ -21,7 +22,7 @@ from ocf.lib import arp, iproute, watch
 from ocf.lib.machine_addresses import why_permanent
 from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
 from ocf.lib.network_reconfiguration import postpone_until_usable
-from ocf.state_file import read_state, write_state
+from ocf.state_file import head_of, read_state, try_write_state, write_state
 
 _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
@@ -181,7 +182,7 @@ PARAMETERS = (
     Parameter(
         "network_namespace",
         "Network namespace to use",
-        "The network namespace in which to add the address. It must already exist and contain the interface.",
+        "The network namespace in which to add the address. A missing namespace is created only for nic=lo.",
         default="",
     ),
     Parameter(
@@ -368,11 +369,33 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
         return ""
     if any(_is_recorded(record, address) for record in _records(call, wanted)):
         return ""
-    if reason := why_permanent(address, use_files=not call.text("network_namespace")):
-        return reason
+    reason = why_permanent(address, use_files=not call.text("network_namespace"))
     # An interface without an address has no route from which a start could derive nic or cidr_netmask.
     matches_start = wanted.nic and address.prefix == (wanted.prefix or (32 if wanted.version == 4 else 128))
-    return f"the first address of {address.interface}" if address.first and not matches_start else ""
+    if not reason and address.first and not matches_start:
+        reason = f"the first address of {address.interface}"
+    return "" if reason and _adopt(call, wanted, address) else reason
+
+
+def _adopt(call: Call, wanted: WantedAddress, address: Address) -> bool:
+    """Record an address as this resource's own if the cluster has already run it here, and return whether it has.
+
+    Version 0.1.0 neither marked nor recorded its addresses, so only the executor's state identifies them. The result is
+    also stored on disk, because the boot configuration may add such an address again.
+    """
+    from ipc.files.executor_state import running_parameters  # noqa: PLC0415 - rarely needed, and slow to import
+
+    directories, records = NodeDirectories.from_environment(), _records(call, wanted)
+    inherited = directories.state / "inherited-addresses" / records.resource.name
+    running = running_parameters(directories, call.instance)
+    is_same = all(running.get(name, "") == call.text(name) for name in ("ip", "nic", "network_namespace"))
+    if is_same and not read_state(records.resource):
+        try_write_state(inherited, address.interface)
+    elif head_of(inherited) != address.interface:
+        return False
+    for record in records:
+        try_write_state(record, f"{address.index} {address.prefix}")
+    return True
 
 
 def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address]) -> None:
@@ -428,7 +451,9 @@ def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
 
 def _start(call: Call) -> Exit:
     wanted = _wanted(call)
-    with _kernel(call) as kernel:
+    # A new namespace has only the loopback interface, so creating one would not help any other address.
+    is_on_loopback = wanted.nic == "lo" if wanted.nic else wanted.is_loopback
+    with Kernel(call.text("network_namespace"), create=is_on_loopback) as kernel:
         present = _present(call, kernel, wanted)
         _reject_permanent(call, wanted, present)
         interface, prefix = _interface_and_prefix(call, kernel, wanted, present)

@@ -185,13 +185,13 @@ class _RouteSocket:
 class Kernel:
     """A netlink connection to the kernel's network configuration. Use it as a context manager."""
 
-    def __init__(self, namespace: str = "") -> None:
+    def __init__(self, namespace: str = "", *, create: bool = False) -> None:
         """Open the connection, in the named network namespace if given. Raise `KernelRefused` on failure."""
         try:
             if namespace:
-                if not os.path.isfile(os.path.join(netns.NETNS_RUN_DIR, namespace)):
+                if not (create or os.path.isfile(os.path.join(netns.NETNS_RUN_DIR, namespace))):
                     raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
-                netns.setns(namespace, flags=0)  # the default flags create a missing namespace
+                netns.setns(namespace, flags=os.O_CREAT if create else 0)
             self._kernel = _RouteSocket()
         except OSError as error:
             refusal = NoSuchNamespace if namespace and error.errno in _NO_NAMESPACE else KernelRefused

@@ -9,6 +9,7 @@ import shlex
 import shutil
 from collections.abc import Iterator
 
+import msgspec
 import pytest
 
 from ocf import AGENTS
@@ -181,6 +182,33 @@ def test_added_address_is_stopped_even_if_it_looks_permanent(machine, name):
     assert machine.call(name, "start", parameters(name, "ip=203.0.113.9 nic=eth2")).code == Exit.OK
     assert_stops(machine, name, {"ip": "203.0.113.9", "cidr_netmask": "32"})
     assert snapshot(machine) == before
+
+
+@pytest.mark.parametrize("name", ["IPaddr2"])
+@pytest.mark.parametrize(("ip", "nic"), [("192.0.2.2", "eth0"), ("198.51.100.1", "eth1")])
+def test_address_that_the_previous_version_ran_stays_managed(machine, name, ip, nic, tmp_path):
+    given, saved = {"ip": ip, "nic": nic}, tmp_path / "lrmd/resource-tested"
+    saved.parent.mkdir()
+
+    def call(action):
+        directories = {"PACEKEEPER_RUN_DIR": str(tmp_path), "PACEKEEPER_STATE_DIR": str(tmp_path)}
+        return machine.call(name, action, given, probe="yes", **directories).code
+
+    for started in ({"parameters": given}, {"parameters": given | {"ip": "192.0.2.9"}, "has_run": True}):
+        saved.write_bytes(msgspec.msgpack.encode({"started": started}))
+        assert call("monitor") == Exit.NOT_CONFIGURED
+    saved.write_bytes(msgspec.msgpack.encode({"started": {"parameters": given, "has_run": True}}))
+    assert [call(each) for each in ("monitor", "stop", "monitor")] == [Exit.OK, Exit.OK, Exit.NOT_RUNNING]
+    saved.unlink()
+    machine.place.run(f"ip address add {ip}/24 dev {nic}")  # as a boot would
+    assert [call(each) for each in ("monitor", "stop", "monitor")] == [Exit.OK, Exit.OK, Exit.NOT_RUNNING]
+
+
+@pytest.mark.parametrize("name", ["IPaddr2"])
+def test_missing_namespace_is_created_for_its_loopback_interface(machine, name):
+    given = parameters(name, "nic=lo network_namespace=new")
+    assert machine.call(name, "start", given) == (Exit.OK, "")
+    assert given["ip"] in machine.place.run("ip -n new address")
 
 
 @pytest.mark.parametrize("name", ["Filesystem"])
