@@ -25,6 +25,7 @@ with startup_imports(__name__):
     from heartbeat.realtime_scheduling import release_large_blocks_eagerly
     from heartbeat.supervision.child_processes import CommandOf
     from heartbeat.systemd_unit import notify
+    from ipc.files.executor_state import active_resources
     from ipc.files.node_directories import NodeDirectories
     from ipc.files.start_problem import record_start_failure
     from ipc.log.record import Note
@@ -75,7 +76,8 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
         _keep_name(place, log)
     try:
         directories.cib_loaded.unlink(missing_ok=True)
-        if start_state(os.environ):
+        # Standby would stop the resources that the node has left running, as soon as maintenance ends.
+        if start_state(os.environ) and not (start_state(os.environ) == "standby" and active_resources(directories)):
             directories.start_state_pending.touch()
         daemon: BaseDaemon[Any, Any]
         # Load only the selected stack. It cannot change while the daemon runs.
