@@ -3,11 +3,15 @@
 Source: systemd.exec(5), EnvironmentFile=.
 """
 
+import glob
 import re
 from pathlib import Path
 from typing import NamedTuple
 
-from ipc.node_options import option_error
+from heartbeat import systemd_unit
+from ipc.files.node_directories import NodeDirectories
+from ipc.node_options import NAMES, option_error
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from ipc.text.config_file_errors import lines_of
 from ipc.text.encodings import as_utf8
 
@@ -50,3 +54,14 @@ def read_assignments(path: Path) -> list[Assignment]:
             quoted = _QUOTED.fullmatch(value)
             found[name, unread] = Assignment(f"{path}:{number}", name, quoted[2] if quoted else value, unread)
     return list(found.values())
+
+
+def unit_options(directories: NodeDirectories) -> list[Assignment]:
+    """Return the node options that systemd will pass to this node. Later files override earlier definitions."""
+    if directories != NodeDirectories.from_environment({}):
+        return []
+    words, patterns = systemd_unit.environment_settings()
+    found = [Assignment(f"Environment= of {systemd_unit.UNIT}", *word.partition("=")[::2]) for word in words]
+    for pattern in patterns or [f"{directory}/heartbeat" for directory in SETTINGS_DIRECTORIES]:
+        found += (each for file in sorted(glob.glob(pattern)) for each in read_assignments(Path(file)))
+    return list({(each.name, each.unread): each for each in found if each.name in NAMES}.values())

@@ -17,7 +17,7 @@ from heartbeat.config.cluster_stack import last_engine
 from heartbeat.config.cluster_wide_settings import cluster_wide_values, differences
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, Mcast, describe
-from heartbeat.environment_file import read_assignments
+from heartbeat.environment_file import unit_options
 from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import Status, StatusQuery
@@ -27,7 +27,6 @@ from heartbeat.node_name_checks import name_problems, sbd_slot_problems
 from ipc import entry_points, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
-from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from ipc.text.config_file_errors import Problem, Severity, has_errors, render
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
@@ -261,9 +260,7 @@ def check_node_options(directories: NodeDirectories) -> tuple[list[str], list[st
 
     The unit's files are checked too, because `heartbeat restart` does not run in the unit's environment.
     """
-    is_system_node = directories == NodeDirectories.from_environment({})
-    files = [Path(directory, "heartbeat") for directory in SETTINGS_DIRECTORIES] if is_system_node else []
-    assignments = [each for file in files for each in read_assignments(file) if each.name in node_options.NAMES]
+    assignments = unit_options(directories)
     warnings = [
         f"{each.place}: warning: {each.name} has no effect in the unit, because {each.unread}"
         for each in assignments

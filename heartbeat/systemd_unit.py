@@ -75,6 +75,13 @@ def has_unit(unit: str) -> bool:
     )
 
 
+def environment_settings() -> tuple[list[str], list[str]]:
+    """Return the unit's `Environment=` assignments and `EnvironmentFile=` patterns, including those of drop-ins."""
+    shown = _systemctl("show", "--property=Environment,EnvironmentFiles", UNIT).stdout if SYSTEMD.is_dir() else ""
+    words = re.findall(r'"((?:\\.|[^"\\])*)"|(\S+)', " ".join(re.findall(r"(?m)^Environment=(.*)", shown)))
+    return [quoted or plain for quoted, plain in words], re.findall(r"(?m)^EnvironmentFiles=(.*) \(", shown)
+
+
 def query_unit(unit: str = UNIT) -> Unit:
     """Query the state and the pending job of a systemd unit.
 
