@@ -37,6 +37,7 @@ from crmsh.levels.stack import corosync, corosync_link, timing_documents
 from crmsh.shell import history_filters, history_incidents, history_log, history_transition
 from crmsh.tools.crm_resource_operations import OperationHistory
 from host.access.remote_users import NewToken
+from host.health.upgrade.on_nodes import UpgradeFindings
 from host.rolling_restart.control import Progress
 from host.setup.machine_state import MachineSetup, SetupResult
 from manage.actions.fence_device_checks import FencingTest
@@ -79,6 +80,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
         "with nodes or `--all`",
     ),
     ("cluster diff, corosync diff", cluster_files.FileComparisons, ""),
+    ("cluster upgrade-check", UpgradeFindings, ""),
     ("cluster rolling-restart", Progress, ""),
     ("cluster drill", Forecast, "without nodes"),
     ("cluster drill", Loss, "with nodes"),

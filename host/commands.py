@@ -59,5 +59,6 @@ HOST_COMMANDS = {
     "place": "crmsh.tools.installation_commands:main_place",
     "reopen-logs": "crmsh.tools.reopen_logs:main",
     "take-back": "crmsh.tools.installation_commands:main_take_back",
+    "upgrade-check": "crmsh.tools.upgrade_check:main",
 }
 """The subcommands of `pacekeeper` that are not commands of their own, such as `pacekeeper place`."""

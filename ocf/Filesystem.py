@@ -311,6 +311,12 @@ def _monitor(call: Call) -> Exit:
     return Exit.OK
 
 
+def check_start(call: Call) -> None:
+    """Fail if a start would reject the resource, whatever is mounted by then. See `ocf.lib.trial_run`."""
+    _reject_system_directory(_directory(call))
+    _reject_shared_journal(call)
+
+
 def _start(call: Call) -> Exit:
     directory, device = _directory(call), call.text("device")
     _reject_system_directory(directory)

@@ -186,13 +186,18 @@ def _options(call: Call, number: int) -> str:
     return ",".join(filter(None, (others, fsid and f"fsid={fsid}")))
 
 
-def _start(call: Call) -> Exit:
-    _check_node(call)
+def check_start(call: Call) -> None:
+    """Fail if this node has one of the exports permanently. See `ocf.lib.trial_run`."""
     for export in _permanent(call):
         fail(
             Exit.GENERIC,
             f"/etc/exports already exports {export.directory} to {export.client}. Remove the entry from that file",
         )
+
+
+def _start(call: Call) -> Exit:
+    _check_node(call)
+    check_start(call)
     wanted = _wanted(call)
     ours = dict.fromkeys([*_recorded_exports(call), *wanted])
     write_state(_state(call), "".join(f"{each.directory}\t{each.client}\n" for each in ours))

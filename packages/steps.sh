@@ -10,9 +10,29 @@ add_version() {
 
 # Nothing is started, restarted or enabled.
 use_version() {
+    # This comes first, so that a repeated installation does not lose the information.
+    case $(readlink "$home/current") in
+    versions/0.1.*) "$home/versions/$version/bin/pacekeeper" compatibility --if-unset 0.1 ;;
+    esac
     ln -sfn "versions/$version" "$home/.current"
     mv -fT "$home/.current" "$home/current"
     "$home/current/bin/pacekeeper" install
+}
+
+# Prints the upgrade check of a running node. It cannot fail or block the installation: SIGKILL also ends timeout(1)
+# itself, and a process that hangs in the kernel holds only a file, not the package manager's pipes.
+check_upgrade() {
+    report=$(mktemp) || return 0
+    status=0
+    timeout -s KILL 60 "$home/current/bin/pacekeeper" upgrade-check </dev/null >"$report" 2>&1 || status=$?
+    case $status in
+    102) advice= ;; # The node is not running.
+    0) advice="The node runs its previous version until you restart it. See 'crm help manual upgrade'." ;;
+    1) advice="WARNING: Do not restart this node until 'pacekeeper upgrade-check' succeeds." ;;
+    *) advice="WARNING: The check did not finish. Run 'pacekeeper upgrade-check' before you restart this node." ;;
+    esac
+    [ -z "$advice" ] || { echo "Pacekeeper upgrade check:" && cat "$report" && echo "$advice"; } || true
+    rm -f "$report" || true
 }
 
 # If the node cannot shut down cleanly, this fails and the package stays installed.

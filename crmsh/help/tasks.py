@@ -56,7 +56,7 @@ TASKS: dict[str, dict[str, tuple[Job, ...]]] = {
         ),
     },
     "cluster": {
-        "Check the cluster": _jobs("health check status info"),
+        "Check the cluster": _jobs("health check upgrade-check status info"),
         "Start and stop nodes": (
             *_jobs("start stop"),
             Job("rolling-restart", "update and restart or reboot nodes, one at a time"),

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
         cluster_info,
         cluster_rolling_restart,
         cluster_services,
+        cluster_upgrade_check,
     )
     from crmsh.levels.setup import (
         cluster_geo,
@@ -54,6 +55,7 @@ else:
     cluster_join = on_demand("crmsh.levels.setup.cluster_join")
     cluster_leave = on_demand("crmsh.levels.setup.cluster_leave")
     cluster_rename = on_demand("crmsh.levels.setup.cluster_rename")
+    cluster_upgrade_check = on_demand("crmsh.levels.operation.cluster_upgrade_check")
     cluster_rolling_restart = on_demand("crmsh.levels.operation.cluster_rolling_restart")
     cluster_services = on_demand("crmsh.levels.operation.cluster_services")
     cluster_timing = on_demand("crmsh.levels.stack.cluster_timing")
@@ -154,9 +156,10 @@ LEVEL = Level(
         Command("restart", cluster_services.restart, "restart [-F] [--all|NODE…]", "restart the cluster services",
                 arguments=("node",), repeat=True, example="restart n2"),
         Command("rolling-restart", cluster_rolling_restart.rolling_restart,
-                "rolling-restart [--reboot] [--update COMMAND] [--dry-run] [-y] [NODE…]",
+                "rolling-restart [--reboot|--no-downtime] [--update COMMAND] [OPTION…] [NODE…]",
                 "update and restart or reboot the nodes, one at a time",
-                arguments=("--reboot|--update|--timeout|--detach|--dry-run|--status|--follow|--resume|--abort", "node"),
+                arguments=("--reboot|--no-downtime|--update|--timeout|--detach|--dry-run|--status|--follow|--resume"
+                           "|--abort", "node"),
                 repeat=True, example="rolling-restart --reboot --dry-run"),
         Command("enable", cluster_services.enable, "enable [--all|NODE…]", "start the cluster services at boot",
                 arguments=("node",), repeat=True, example="enable --all"),
@@ -190,6 +193,8 @@ LEVEL = Level(
                 "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
         Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,
                 example="check"),
+        Command("upgrade-check", cluster_upgrade_check.upgrade_check, "upgrade-check",
+                "list what an upgrade would stop, move or reject", maximum=0, example="upgrade-check"),
         Command("health", cluster_health.health, "health [--quiet] [--json] | sbd [--fix] | knet [--local | --fix]",
                 "report problems and risks, with their remedies", arguments=("--quiet|--json|sbd|knet|--fix|--local",),
                 repeat=True, example="health --quiet"),

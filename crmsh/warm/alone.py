@@ -31,6 +31,7 @@ Commands for this machine:
   compatibility print or set the compatibility level
   node-name     print the name of this node
   reopen-logs   make the daemons reopen their log files
+  upgrade-check check the installed version against this running node
   console       run the web console in the foreground
 
 The following commands are also installed under their own names. The prefix

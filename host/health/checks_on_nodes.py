@@ -18,6 +18,7 @@ from host.health.fence_test_findings import about_last_test
 from host.health.node_consistency import about_stalls, compare, refused_nodes
 from host.health.node_inspection import inspect_nodes
 from host.health.sbd_findings import with_sbd_findings
+from host.health.upgrade.on_nodes import about_pending_upgrade
 from host.joining.host_facts import addresses_of
 from ipc import exit_codes
 from manage.actions.fence_device_checks import last_test
@@ -94,6 +95,7 @@ def _about_machines(backend: Backend) -> list[Finding]:
         *refused_nodes(answer.members, answer.off, addresses_of).values(),
         *(found or [Finding.of(WELL, "machines.ok", f"{_MACHINES} are OK on all nodes")]),
         *check_fencing_watchdogs(backend.parsed(), answer.members),
+        *about_pending_upgrade(answer.members),
     ]
 
 

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import time
+
+from cib.configuration import bundle_nodes, fencing_devices, remote_nodes
+from cib.document import Document
 from cib.errors import CibError
-from cib.tree.xml import Element, finder
+from cib.tree.xml import Element, clone, finder
+from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.prediction import PredictedEffects
+from manage.simulation.settled_cib import settled_with_steps
 from manage.simulation.transition_steps import PlannedStep
 
 _SWITCHES = finder("configuration//nvpair[@name='maintenance-mode' or @name='maintenance' or @name='is-managed']")
@@ -23,6 +29,17 @@ def interruptions_after_maintenance(change: WorkingCopy) -> list[PlannedStep]:
         return PredictedEffects(change.base, change.cib).interruptions
     except CibError:
         return []  # The commit reports an unusable configuration.
+
+
+def steps_when_managed(document: Document) -> list[PlannedStep]:
+    """Return what the scheduler would do to services and nodes without `maintenance-mode`. Raises CibError."""
+    root = clone(document.root)
+    for pair in root.iterfind("configuration/crm_config//nvpair[@name='maintenance-mode']"):
+        pair.set("value", "false")
+    # Restarting a fence device or a remote connection interrupts no service.
+    auxiliary = {*(each.id for each in fencing_devices(document)), *remote_nodes(document), *bundle_nodes(document)}
+    steps = (each for each in settled_with_steps(root, int(time.time()))[1] if not each.blocked)
+    return [each for each in steps if each.action == "fence" or base_name(each.subject) not in auxiliary]
 
 
 def _suspensions(cib: Element) -> set[str | None]:

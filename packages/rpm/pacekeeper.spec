@@ -52,6 +52,7 @@ add_version "$home/packaged/$version"
 "$home/label" load
 use_version
 "$home/label"
+[ "$1" = 1 ] || check_upgrade
 
 %preun
 set -e

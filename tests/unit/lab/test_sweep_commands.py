@@ -22,7 +22,7 @@ LEAVES_CIB_UNCHANGED = {
     *names("alert", "test"),
     *names("cib", "new use list delete reset diff divergences archives import discard-edit"),
     *names("cibstatus", "load save origin show quorum node ticket op run simulate"),
-    *names("cluster", "info enable disable backup check health run copy diff status wait_for_startup"),
+    *names("cluster", "info enable disable backup check upgrade-check health run copy diff status wait_for_startup"),
     *names("cluster remote", "show"),
     *names("configure", "show verify diff explain refresh save ptest get_property validate-all rsctest graph"),
     *names("corosync", "show get diff status log"),

@@ -1,0 +1,23 @@
+"""`crm cluster upgrade-check`: list what the installed version would stop, move or reject."""
+
+from __future__ import annotations
+
+import time
+
+from cib.configuration import voters
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.confirmations import require_live_cib
+from host.health.upgrade.on_nodes import UNSUPPORTED, UpgradeFindings, check_upgrade, obstacles, require_root
+from host.joining.machine_setup import reject_on_remote_node
+
+
+def upgrade_check(session: ShellSession, arguments: list[str]) -> None:
+    """Print the findings of all members, and fail unless each of them has passed."""
+    require_live_cib(session)
+    reject_on_remote_node("upgrade-check")
+    members = voters(session.backend.parsed())
+    require_root()
+    found = check_upgrade(members)
+    session.report(UpgradeFindings(found), "\n".join(each.line(int(time.time())) for each in found))
+    if obstacles(found) or any(each.code == UNSUPPORTED for each in found):
+        raise CommandError("the cluster is not ready for the upgrade")

@@ -1,0 +1,81 @@
+"""The upgrade check of this node. It runs in the installed version, while the daemons may run an older one."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+
+from cib.document import Document
+from crmd.client import ClientError
+from heartbeat.preflight_checks import next_boot_errors
+from host.health.upgrade.agents import about_agents, about_boot_addresses
+from host.health.upgrade.changed_settings import about_changed_settings
+from host.health.upgrade.on_nodes import NOT_RUN
+from ipc.files.node_directories import NodeDirectories
+from ipc.version import VERSION
+from manage.actions.maintenance_end import steps_when_managed
+from manage.cib_backend import Backend, own_name
+from manage.common.suggested_fix import advise
+from manage.configuration.agents_check import check_agents
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.conditions import cluster_of
+from manage.status.health_check_results import by_severity
+from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
+from pengine.working_set.nodes import find_node
+
+IDLE_MS = 15_000
+SECONDS_MAX = 90
+"""No agent runs after this time."""
+
+
+def check_local_upgrade(backend: Backend) -> list[Finding]:
+    """Return the findings, the most severe first. Raises Failure if the node is stopped, and CibError."""
+    name, deadline = own_name(backend), time.monotonic() + SECONDS_MAX
+    try:
+        backend.client().wait_idle(IDLE_MS)
+        document = Document.from_bytes(backend.read(), "the CIB")
+        found = list(_findings(document, name, deadline))
+        if any(each.level == WRONG for each in found):  # A resource may have moved during the check.
+            backend.client().wait_idle(IDLE_MS)
+            if (current := Document.from_bytes(backend.read(), "the CIB")).root.items() != document.root.items():
+                found = list(_findings(current, name, deadline))
+    except ClientError as error:
+        return [
+            Finding.of(UNSEEN, NOT_RUN, f"the upgrade check on {name} needs an idle cluster", error.text, node=name)
+        ]
+    if all(each.level == RISK for each in found):
+        summary = f"version {VERSION} on {name} would not stop or move any resource"
+        found.append(Finding.of(WELL, "upgrade.ok", summary, node=name))
+    return by_severity(found)
+
+
+def _findings(document: Document, name: str, deadline: float) -> Iterator[Finding]:
+    cluster = cluster_of(document, int(time.time()))
+    if (node := find_node(cluster, name, name)) is None or not node.online:
+        yield Finding.of(UNSEEN, NOT_RUN, f"the upgrade check needs {name} to be online", node=name)
+        return
+    if not node.is_remote_kind:  # A remote node neither schedules nor fences, and sees a filtered CIB.
+        for error in next_boot_errors(NodeDirectories.from_environment(), name):
+            summary = f"the cluster software on {name} would not start"
+            yield Finding.of(WRONG, "upgrade.cannot-start", summary, error, node=name)
+        yield from _about_configuration(document)
+        yield from about_changed_settings(document, name)
+    yield from about_boot_addresses(document, name)
+    yield from about_agents(document, cluster, node, deadline)
+
+
+def _about_configuration(document: Document) -> Iterator[Finding]:
+    for report in (*verify(document), *check_agents(WorkingCopy(document.root), None, whole=True)):
+        if report.severity == "error" and report.code != "agent.missing":
+            level = WRONG if report.code.startswith("schema.") else RISK
+            summary = "the installed version rejects a part of the configuration"
+            yield Finding.of(level, "upgrade.configuration", summary, report.at(0).sentence())
+    for step in steps_when_managed(document):
+        yield Finding.of(
+            WRONG,
+            "upgrade.placement",
+            f"the installed version would {step.text}",
+            remedy=advise("Show the scores", "crm_simulate", "-Ls"),
+            resources=() if step.action == "fence" else (step.subject,),
+        )

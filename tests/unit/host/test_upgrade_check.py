@@ -1,0 +1,108 @@
+"""The findings of a node's upgrade check, and its step in the package scripts."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from heartbeat import systemd_unit
+from heartbeat.preflight_checks import check_node_options
+from host.health.upgrade import changed_settings, local_check
+from ipc.files.executor_state import active_resources, running_parameters
+from ipc.files.node_directories import NodeDirectories
+from lrmd.events import StartParameters
+from lrmd.messages import AgentName
+from lrmd.resource_state import ResourceQueue
+from lrmd.saved_state_files import RunDirectory
+from manage.cib_backend import LiveBackend
+from manage.configuration.working_copy import WorkingCopy
+from tests.unit.crmd.stack import cib
+from tests.unit.fake_nodes import FakeNodes
+
+STEPS = (Path(__file__).parents[3] / "packages/steps.sh").read_text()
+
+
+def codes():
+    return [each.code.removeprefix("upgrade.") for each in local_check.check_local_upgrade(LiveBackend())]
+
+
+@pytest.fixture
+def nodes(monkeypatch, tmp_path):
+    """A cluster whose service runs on the local node, also according to the real agent."""
+    monkeypatch.setattr(local_check, "next_boot_errors", lambda *_: [])
+    (tmp_path / "running").touch()
+    web = f"primitive web ocf:pacekeeper:Dummy state={tmp_path}/running"
+    return FakeNodes(monkeypatch, tmp_path, web, "location home web 100: n1")
+
+
+def test_a_probe_must_confirm_the_recorded_state(nodes, tmp_path):
+    assert codes() == ["ok"]
+    (tmp_path / "running").unlink()
+    assert codes() == ["probe"]
+    nodes.succeeds("node standby n1")
+    assert codes() == ["ok"]
+    (tmp_path / "running").touch()
+    assert codes() == ["probe"]
+
+
+def test_maintenance_mode_hides_no_move(nodes):
+    nodes.succeeds("maintenance on", "node standby n1")
+    assert codes() == ["placement"]
+
+
+def test_agents_that_were_not_run_do_not_pass(nodes, monkeypatch):
+    monkeypatch.setattr(local_check, "SECONDS_MAX", 0)
+    assert codes() == ["not-run"]
+
+
+@pytest.mark.parametrize(("version", "expected"), [("0.1.0", "fencing-action unfencing log-rotation"), ("1.0.0-1", "")])
+def test_settings_that_have_changed_since_the_running_version(monkeypatch, tmp_path, version, expected):
+    metadata = b'<resource-agent><actions><action name="on" on_target="1"/></actions></resource-agent>'
+    monkeypatch.setattr(changed_settings, "metadata_text", lambda *_: metadata)
+    monkeypatch.setattr(changed_settings, "_LOG_ROTATION", tmp_path / "rule")
+    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))
+    (tmp_path / "rule").write_text("postrotate\n  /usr/sbin/heartbeat reload\n")
+    copy = WorkingCopy.from_bytes(cib().encode())
+    copy.enter(f"property stonith-enabled=true dc-version={version}")
+    copy.enter("primitive disks stonith:fence_disks action=off")
+    found = changed_settings.about_changed_settings(copy.document, "n1")
+    assert [each.code.removeprefix("upgrade.") for each in found] == expected.split()
+
+
+def test_node_options_of_drop_ins_are_checked_unless_they_are_overridden(monkeypatch, tmp_path):
+    (tmp_path / "options").write_text("PCMK_fail_fast=yes\nPCMK_node_start_state=asleep\n")
+    shown = (
+        f'Environment=PCMK_fail_fast=x "PCMK_panic_action=a b"\nEnvironmentFiles={tmp_path}/opt* (ignore_errors=yes)\n'
+    )
+    monkeypatch.setattr(systemd_unit, "SYSTEMD", tmp_path)
+    monkeypatch.setattr(systemd_unit, "_systemctl", lambda *words: subprocess.CompletedProcess(words, 0, shown))
+    first, second = check_node_options(NodeDirectories.from_environment({}))[1]
+    assert "invalid PCMK_panic_action 'a b'" in first
+    assert second.startswith(f"{tmp_path}/options:2: invalid")
+
+
+def test_other_processes_can_read_the_executors_state(tmp_path):
+    directories, agent = NodeDirectories(*[tmp_path] * 4), AgentName("ocf", "heartbeat", "IPaddr2")
+    files = RunDirectory(directories, print)
+    files.load()
+    files.save_order(("vip:0",))
+    started = StartParameters(agent, {"ip": "192.0.2.1"}, {}, "", 1, has_run=True)
+    files.save_resource(ResourceQueue("vip:0", agent, started=started).saved())
+    assert (active_resources(directories), running_parameters(directories, "vip:0")) == (("vip:0",), started.parameters)
+
+
+@pytest.mark.parametrize(
+    ("check", "limit", "advice"),
+    [
+        ("exit 1", 60, "Do not restart"),
+        ("kill $$", 60, "did not finish"),
+        ("trap '' TERM; sleep 900", 0.1, "did not finish"),
+    ],
+)
+def test_the_check_neither_fails_nor_blocks_an_installation(tmp_path, check, limit, advice):
+    program = tmp_path / "current/bin/pacekeeper"
+    program.parent.mkdir(parents=True)
+    program.write_text(f"#!/bin/sh\n{check}\n")
+    program.chmod(0o755)
+    script = f"{STEPS.replace('KILL 60', f'KILL {limit}')}\nhome={tmp_path}\ncheck_upgrade"
+    assert advice in subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=True).stdout
