@@ -5,7 +5,7 @@ Only that procedure knows when the state can safely end.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 from urllib.parse import parse_qsl
@@ -42,22 +42,29 @@ def standby_owner(node: str, attributes: AttributesByNode) -> StateOwner | None:
     is_marked = own.get("standby") == DRILL_STANDBY
     if is_marked and DRILL in own:
         return StateOwner(Procedure.DRILL)
-    for coordinator, values in attributes.items():
-        run = dict(parse_qsl(values[ROLLING_RESTART], separator=" ")) if ROLLING_RESTART in values else {}
+    for owner, run in _rolling_restarts(attributes):
         # The run also updates a node that a user had put in standby.
         if run.get("node") == node and (is_marked or run.get("phase") in ("drain", "update", "restart")):
-            is_stopped = run.get("stopped") == "1"
-            return StateOwner(
-                Procedure.STOPPED_ROLLING_RESTART if is_stopped else Procedure.ROLLING_RESTART, coordinator
-            )
+            return owner
     return StateOwner(Procedure.REMOVAL, node) if is_marked and REMOVAL in own else None
 
 
 def maintenance_owner(attributes: AttributesByNode) -> StateOwner | None:
-    """Return the unfinished migration that needs the cluster to stay in maintenance mode, or None."""
+    """Return the unfinished procedure that needs the cluster to stay in maintenance mode, or None."""
+    for owner, run in _rolling_restarts(attributes):
+        if run.get("maintenance") == "1":
+            return owner
     marks = {node: from_text(values[OTHER_MANAGER]) for node, values in attributes.items() if OTHER_MANAGER in values}
     if engine := next((mark[ENGINE] for mark in marks.values() if ENGINE in mark), ""):
         return StateOwner(Procedure.STACK_SWITCH, engine)
     if any(LIFE in mark for mark in marks.values()):
         return StateOwner(Procedure.ADOPTION_ROLLBACK)
     return StateOwner(Procedure.ADOPTION, min(marks)) if marks else None
+
+
+def _rolling_restarts(attributes: AttributesByNode) -> Iterator[tuple[StateOwner, dict[str, str]]]:
+    for coordinator, values in attributes.items():
+        if ROLLING_RESTART in values:
+            run = dict(parse_qsl(values[ROLLING_RESTART], separator=" "))
+            procedure = Procedure.STOPPED_ROLLING_RESTART if run.get("stopped") == "1" else Procedure.ROLLING_RESTART
+            yield StateOwner(procedure, coordinator), run

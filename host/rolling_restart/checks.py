@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -17,11 +17,13 @@ from cib.document import Document
 from cib.requests import Request
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
+from crmd.peer_messages import LEFT_RUNNING
 from crmd.running_drill_record import DrillMark
 from host.health.runner import examine
+from host.health.upgrade.on_nodes import check_upgrade
 from host.restarting.cluster_facts import gather as gather_facts
 from host.restarting.risks import restart_risks
-from host.rolling_restart import node_jobs
+from host.rolling_restart import maintenance, node_jobs
 from host.rolling_restart.run_state import Run
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import advise
@@ -32,7 +34,7 @@ from manage.drill.live.preflight import Readiness, node_readiness
 from manage.drill.live.runner import recent_fencing_test
 from manage.replication.replica_sync_state import Replica, Sync
 from manage.replication.state_collection import check_replication
-from manage.status.health_finding import WRONG
+from manage.status.health_finding import WRONG, Finding
 from manage.status.model import ClusterStatus
 from manage.status.service_status import read_status_with_services
 
@@ -48,6 +50,11 @@ def in_order(names: Sequence[str], status: ClusterStatus, replicas: Sequence[Rep
     services = Counter(hosts.get(name, name) for each in status.services for name in each.nodes)
     dc = status.summary.coordinator.name
     return sorted(names, key=lambda name: (primaries[name], services[name], name == coordinator, name == dc))
+
+
+def affected_replicas(run: Run, document: Document) -> list[Replica]:
+    """Query the replicas that the run may stop or promote."""
+    return [] if run.no_downtime else check_replication(document, is_live=True)
 
 
 def promotables(document: Document) -> dict[str, bool]:
@@ -85,7 +92,32 @@ def unsafe_promotions(run: Run, fates: Sequence[Fate]) -> Iterator[str]:
 def health_problems(backend: Backend) -> list[str]:
     """Describe the findings that make `crm cluster health` fail, and the monitors whose failure is being tolerated."""
     found = (each for each in examine(backend)[1] if each.level == WRONG or each.code == "failures.tolerating")
-    return [each.remedy.after(each.text) if each.remedy else each.text for each in found]
+    return described(found)
+
+
+def described(findings: Iterable[Finding]) -> list[str]:
+    """Return the text of each finding with its advice."""
+    return [each.remedy.after(each.text) if each.remedy else each.text for each in findings]
+
+
+def upgrade_findings(run: Run, names: Sequence[str]) -> list[Finding]:
+    """Run the upgrade check on the nodes whose restart would change their version or leave resources running."""
+    return check_upgrade(names, only_pending=not run.no_downtime)
+
+
+def in_place_objections(backend: Backend, run: Run, names: Sequence[str]) -> Iterator[str]:
+    """Describe why nodes cannot be restarted with their resources running."""
+    facts, document = gather_facts(backend.client()), backend.parsed()
+    if LEFT_RUNNING not in backend.client().state().all_know:
+        yield "some members run a version that cannot leave resources running. Omit --no-downtime"
+    status = read_status_with_services(document)
+    if status.summary.maintenance_mode and not run.needs_maintenance:
+        yield advise("End it first", "crm maintenance off").after("the cluster is already in maintenance mode")
+    for name in names:
+        yield from maintenance.objections(status, name)
+        if name in facts.members:
+            yield from _machine_obstacles(run, name, is_member=True)
+            yield from restart_risks(facts, [name], with_corosync=False)
 
 
 def check_nodes(backend: Backend, run: Run, names: Sequence[str], tell: Callable[[str], None]) -> list[Readiness]:

@@ -11,10 +11,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from crmd.client import ClientError
-from host.rolling_restart import checks, run_state, service
+from host.health.upgrade.on_nodes import obstacles
+from host.rolling_restart import checks, maintenance, run_state, service
 from host.rolling_restart.prediction import NodePlan, predict
 from host.rolling_restart.run_state import Event, Run
-from host.rolling_restart.steps import OUT_OF_SERVICE
 from ipc import exit_codes
 from manage.actions import cluster_lock
 from manage.actions import rolling_restart_record as record
@@ -25,6 +25,7 @@ from manage.drill.live.preflight import Readiness
 from manage.drill.live.runner import failure_keys
 from manage.replication.replica_sync_state import Replica, Sync
 from manage.replication.state_collection import check_replication
+from manage.status.health_finding import RISK
 from manage.status.node_patching import BEGIN, patching_step
 from manage.status.service_status import read_status_with_services
 
@@ -46,7 +47,8 @@ class Progress(Struct, frozen=True):
     node: str = ""
     """The current node."""
     step: str = ""
-    """The current node's step: check, drain, update, restart, sync or verify."""
+    """The current node's step: check, drain, update, restart, sync or verify. With --no-downtime, unmanage and manage
+    replace drain and sync."""
     done: tuple[str, ...] = ()
     pending: tuple[str, ...] = ()
     problem: str = ""
@@ -64,10 +66,14 @@ def plan(
     cluster_lock.wait_until_free(tell)
     backend.client().wait_idle(IDLE_MS)
     document = backend.parsed()
-    status, replicas = read_status_with_services(document), check_replication(document, is_live=True)
+    status, replicas = read_status_with_services(document), checks.affected_replicas(run, document)
     run.pending = checks.in_order(run.pending, status, replicas, run.coordinator)
-    results = checks.check_nodes(backend, run, run.pending, tell)
+    results = [] if run.no_downtime else checks.check_nodes(backend, run, run.pending, tell)
     objections = [*(text for each in results for text in each.objections), *checks.health_problems(backend)]
+    objections += checks.in_place_objections(backend, run, run.pending) if run.no_downtime else ()
+    # An update may still replace the installed version.
+    upgrade = [] if objections or run.update else checks.upgrade_findings(run, run.pending)
+    objections += checks.described(obstacles(upgrade))
     objections += (
         f"{each.name} is not online" for each in status.nodes if each.name in run.pending and not each.online
     )
@@ -83,6 +89,7 @@ def plan(
     nodes = predict(document, run, int(time.time()))
     run.pending = [each.node for each in nodes]
     warnings = [text for each in results for text in each.remarks]
+    warnings += checks.described(each for each in upgrade if each.level == RISK)
     warnings += (
         f"the pgsql agent will not restart {each.resource} on {each.place} until that former primary is rebuilt. "
         "See 'crm help manual rolling-restart'"
@@ -132,13 +139,13 @@ def resume(backend: Backend, run: Run, tell: Callable[[str], None], *, force: bo
     with run_state.locked():
         if (stored := run_state.load()) is None or (stored.key, stored.events) != (run.key, run.events):
             raise Failure(exit_codes.EXISTS, "another command has already resumed the rolling restart")
-        if force:
+        if force and not run.no_downtime:
             results = checks.check_nodes(backend, run, run.pending, lambda _: None)
             run.unverified |= set(_unknown_replication(check_replication(backend.parsed(), is_live=True), results))
         nodes = read_status_with_services(backend.parsed()).nodes
-        if run.phase in OUT_OF_SERVICE and any(
-            each.name == run.node and patching_step(each) == BEGIN for each in nodes
-        ):
+        if run.needs_standby and any(each.name == run.node and patching_step(each) == BEGIN for each in nodes):
+            run.phase = "check"
+        if run.needs_maintenance and not maintenance.is_held(backend.parsed()):
             run.phase = "check"
         # If the coordinator was killed, its record still holds the cluster-wide lock.
         with cluster_lock.locked(_PURPOSE, tell) if _unfinished(backend).is_stopped else nullcontext():
@@ -166,6 +173,9 @@ def abort(backend: Backend) -> tuple[Progress, list[str]]:
     if checks.standby_to_restore(document, found.node) is None:
         remedy = advise("Check the node, then bring it online", "crm node online", found.node)
         warnings.append(remedy.after(f"{found.node} stays in standby"))
+    if maintenance.is_held(document):
+        remedy = advise("When all nodes are online, end it", "crm maintenance off")
+        warnings += (remedy.after("the cluster stays in maintenance mode"), *maintenance.end_risks(document))
     if bans:
         remedy = advise("When its replicas are in sync, allow promotion", "crm configure delete", *bans)
         warnings.append(remedy.after(f"resources cannot be promoted on {found.node}"))

@@ -12,7 +12,8 @@ from cib.errors import CibError
 from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.running_drill_record import START_EVERY_MS, begin_standby, end_standby
-from host.rolling_restart import checks, node_jobs, run_state, service
+from host.health.upgrade.on_nodes import obstacles
+from host.rolling_restart import checks, maintenance, node_jobs, run_state, service
 from host.rolling_restart.run_state import Event, Run, State
 from host.rolling_restart.steps import Act, Job, Observation, decide, next_phase
 from manage.actions import rolling_restart_record as record
@@ -23,7 +24,7 @@ from manage.drill.live import node_control
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.runner import POLL_BACKOFF_FACTOR, is_dc_idle, new_failures
-from manage.replication.state_collection import check_replication
+from manage.status.health_finding import RISK, WRONG
 from manage.status.model import ClusterStatus
 from manage.status.node_patching import AWAY, patching_step
 from manage.status.service_status import read_status_with_services
@@ -97,7 +98,7 @@ class Coordinator:
         is_idle, document = is_dc_idle(client), self._backend.parsed()
         self._idle_since = (self._idle_since or time.monotonic()) if is_idle else None
         status = read_status_with_services(document)
-        replicas = check_replication(document, is_live=True) if is_idle else []
+        replicas = checks.affected_replicas(run, document) if is_idle else []
         has_bans = bool(record.bans(document, run.key))
         if is_idle:
             self._replication = self._replication or ReplicationWatch(replicas)
@@ -110,6 +111,8 @@ class Coordinator:
             idle_ms=round((time.monotonic() - self._idle_since) * 1000) if self._idle_since else 0,
             has_record=(found := record.read(document)) is not None and found.key == run.key,
             is_held=bool(self._end_standby()),
+            has_maintenance=maintenance.is_held(document),
+            end_risks=tuple(maintenance.end_risks(document)) if is_idle and run.phase == "manage" else (),
             has_bans=has_bans,
             problems=tuple(self._problems(status, is_idle=is_idle)),
             down=tuple(each.name for each in unserved if each.state != "unknown"),
@@ -144,6 +147,8 @@ class Coordinator:
             case Act.RELEASE:
                 self._write(self._end_standby())
                 self._report(f"{run.node}: standby has ended")
+            case Act.END_MAINTENANCE:
+                self._end_maintenance()
             case Act.UNBAN:
                 self._unban()
             case Act.ROLL_BACK:
@@ -160,10 +165,15 @@ class Coordinator:
         run, phase = self._run, self._run.phase
         if phase in ("check", "verify") and not self._passes(checks.health_problems(self._backend)):
             return
-        if phase == "check":
-            self._drain()
+        if next_phase(run) in ("drain", "unmanage"):
+            (self._begin_maintenance if run.no_downtime else self._drain)()
             return
+        if run.no_downtime and phase == "restart":
+            self._undo_start_state()
         messages = {
+            "check": "the cluster is healthy",
+            "unmanage": "resources will keep running",
+            "manage": "checking the health of the cluster",
             "drain": "no resources are left",
             "update": "the update command has succeeded",
             "restart": "rejoined the cluster",
@@ -193,9 +203,55 @@ class Coordinator:
         self._enter_next_phase(f"{run.node}: {'entering standby' if requests else 'already in standby'}")
         self._write(requests)
 
+    def _begin_maintenance(self) -> None:
+        run = self._run
+        if not (self._may_restart() and self._passes_upgrade_check()):
+            return
+        run.standby_before = checks.standby_to_restore(self._backend.parsed(), run.node)
+        self._enter_next_phase(f"{run.node}: turning maintenance mode on")
+        self._write([])
+        maintenance.begin(self._backend, run)
+        self._idle_since = None
+
+    def _undo_start_state(self) -> None:
+        """Restore the node's standby attribute, if its PCMK_node_start_state has changed it."""
+        run = self._run
+        if (checks.standby_to_restore(self._backend.parsed(), run.node) is None) != (run.standby_before is None):
+            value = run.standby_before or "on"
+            self._backend.client().update_attribute("standby", value, node=run.node, lifetime="forever")
+            self._report(f"{run.node}: restored standby={value}")
+            self._idle_since = None
+
+    def _end_maintenance(self) -> None:
+        self._write([])
+        maintenance.end(self._backend)
+        self._idle_since = None
+        self._report(f"{self._run.node}: maintenance mode has ended")
+
+    def _may_restart(self) -> bool:
+        run = self._run
+        if run.no_downtime:
+            return self._passes(list(checks.in_place_objections(self._backend, run, [run.node])))
+        return self._check_node() is not None and (run.phase == "update" or self._passes_upgrade_check())
+
+    def _passes_upgrade_check(self) -> bool:
+        """Stop the run if the node's installed version would cause harm, and wait if the check is incomplete."""
+        run = self._run
+        found = checks.upgrade_findings(run, [run.node])
+        if harm := checks.described(each for each in found if each.level == WRONG):
+            if run.update:  # The remedy may be another package, so a resumed run repeats the update.
+                run.phase, run.attempt = "update", run.attempt + 1
+            self._end("stopped", f"the upgrade check has failed: {'; '.join(harm)}")
+            return False
+        if not self._passes(checks.described(obstacles(found))):
+            return False
+        for text in checks.described(each for each in found if each.level == RISK and run.update):
+            self._report(f"warning: {text}")  # Without an update, the plan has shown it.
+        return True
+
     def _launch(self) -> None:
         run = self._run
-        if self._check_node() is None:
+        if not self._may_restart():
             return
         # The checks take a while. Meanwhile, a user may have aborted the run or ended the standby.
         self._write([])
@@ -242,7 +298,7 @@ class Coordinator:
 
     def _end_standby(self) -> list[Request]:
         run = self._run
-        if run.standby_before is None:
+        if run.standby_before is None or run.no_downtime:
             return []
         own_set = record.standby_set(run.key, len(run.done))
         return end_standby(self._backend.parsed(), run.node, own_set, run.standby_before)
@@ -268,6 +324,9 @@ class Coordinator:
         run_state.save(self._run)
 
     def _end(self, state: State, problem: str = "") -> None:
+        with suppress(*_ERRORS):
+            if state == "stopped" and self._run.no_downtime and maintenance.is_held(self._backend.parsed()):
+                problem += ". The cluster stays in maintenance mode, and recovers no service"
         self._run.state, self._run.problem = state, problem
         if state != "stopped":
             self._run.update = ""

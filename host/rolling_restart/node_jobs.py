@@ -78,8 +78,8 @@ echo "exit=$(cat "$job/exit" 2>/dev/null)"
 echo "log=$job/output"
 echo exists=yes
 """
-_RESTART = f"if [ -x {OWN_NAME} ]; then {OWN_NAME} crm cluster restart; else crm cluster restart; fi"
-"""The `crm` in a job's PATH belongs to the running version, which the update may have replaced."""
+_INSTALLED = f"if [ -x {OWN_NAME} ]; then {OWN_NAME} {{0}}; else {{0}}; fi"
+"""The commands in a job's PATH belong to the running version, which the update may have replaced."""
 _REBOOT = "systemctl reboot || systemctl is-system-running | grep -qx stopping"
 """systemctl can fail because the shutdown that it started has closed its connection."""
 
@@ -92,7 +92,9 @@ def obstacle(run: Run, node: str) -> str:
 
 def launch(run: Run) -> str:
     """Launch the current job unless it exists. Return an error message, or an empty string."""
-    command = run.update if run.phase == "update" else _REBOOT if run.reboot else _RESTART
+    # `heartbeat restart` keeps Corosync running, which a mounted cluster filesystem needs.
+    restart = _INSTALLED.format("heartbeat restart" if run.no_downtime else "crm cluster restart")
+    command = run.update if run.phase == "update" else _REBOOT if run.reboot else restart
     ran = _run(run, run.node, "launch", f"command={shlex.quote(command)}\n{_LAUNCH}")
     return f"{run.node} did not confirm the command: {one_line(command_error_text(ran), 500)}" if ran.code else ""
 

@@ -37,6 +37,8 @@ class NodePlan(Struct, frozen=True):
 
 def predict(document: Document, run: Run, now: int) -> tuple[NodePlan, ...]:
     """Return the plan of each pending node. Like the coordinator, sort the remaining nodes again after each step."""
+    if run.no_downtime:
+        return tuple(NodePlan(name, {}, (), standby_to_restore(document, name) is None) for name in run.pending)
     plans: list[NodePlan] = []
     supposed, pending = document.copy(), run.pending
     while pending:

@@ -25,7 +25,7 @@ from manage.common.tool_error import Failure
 DIRECTORY = "rolling-restart"
 TIMEOUT_S = 1800
 
-Phase = Literal["check", "drain", "update", "restart", "sync", "verify"]
+Phase = Literal["check", "drain", "update", "restart", "sync", "verify", "unmanage", "manage"]
 State = Literal["running", "stopped", "finished", "aborted"]
 
 
@@ -45,6 +45,8 @@ class Run(msgspec.Struct, kw_only=True):
     pending: list[str]
     """The nodes that are not finished, beginning with the current one."""
     reboot: bool = False
+    no_downtime: bool = False
+    """Whether each node restarts in maintenance mode, with its resources running, instead of in standby."""
     update: str = ""
     timeout_s: int = TIMEOUT_S
     unverified: frozenset[str] = frozenset()
@@ -87,6 +89,16 @@ class Run(msgspec.Struct, kw_only=True):
         """Whether a reboot of the coordinating node is expected."""
         return self.reboot and self.phase == "restart" and self.node == self.coordinator
 
+    @property
+    def needs_maintenance(self) -> bool:
+        """Whether the current phase relies on maintenance mode."""
+        return self.no_downtime and self.phase in ("unmanage", "restart")
+
+    @property
+    def needs_standby(self) -> bool:
+        """Whether the current phase relies on the node's standby."""
+        return not self.no_downtime and self.phase in ("drain", "update", "restart")
+
     def is_late(self, now: float) -> bool:
         """Return whether the current phase has timed out."""
         return now - self.since > self.timeout_s
@@ -94,7 +106,10 @@ class Run(msgspec.Struct, kw_only=True):
     @property
     def record(self) -> RollingRecord:
         """The part of the state that is published in the CIB."""
-        return RollingRecord(self.key, self.coordinator, self.node, self.phase, self.state == "stopped")
+        has_maintenance = self.needs_maintenance or self.phase == "manage"
+        return RollingRecord(
+            self.key, self.coordinator, self.node, self.phase, self.state == "stopped", has_maintenance
+        )
 
 
 def directory() -> Path:

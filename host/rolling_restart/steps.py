@@ -14,7 +14,8 @@ from manage.drill.failover_forecast import abbreviated_list
 from manage.drill.live.state_machine import PATIENCE_MS, SETTLE_MS
 from manage.status.node_patching import AWAY, BEGIN, EMPTY, LOST
 
-OUT_OF_SERVICE: tuple[Phase, ...] = ("drain", "update", "restart")
+_WITH_STANDBY: tuple[Phase, ...] = ("check", "drain", "update", "restart", "sync", "verify")
+_WITH_MAINTENANCE: tuple[Phase, ...] = ("check", "update", "unmanage", "restart", "manage", "verify")
 
 
 class Act(Enum):
@@ -28,6 +29,7 @@ class Act(Enum):
     START = auto()
     """Start the cluster software on a node that has rebooted."""
     RELEASE = auto()
+    END_MAINTENANCE = auto()
     UNBAN = auto()
     STOP = auto()
     STOP_AFTER_JOB = auto()
@@ -48,6 +50,10 @@ class Observation(Struct, frozen=True, kw_only=True):
     has_record: bool = True
     is_held: bool = False
     """Whether the node has a standby that the run must end."""
+    has_maintenance: bool = False
+    """Whether the run's maintenance mode is in effect."""
+    end_risks: tuple[str, ...] = ()
+    """The reasons against ending that maintenance mode."""
     has_bans: bool = False
     problems: tuple[str, ...] = ()
     """Failed operations, fencing and lost nodes since the run was started or resumed."""
@@ -75,15 +81,9 @@ Decision = tuple[Act, str]
 
 def next_phase(run: Run) -> Phase:
     """Return the phase after the current one. `check` belongs to the next node."""
-    following: dict[Phase, Phase] = {
-        "check": "drain",
-        "drain": "update" if run.update else "restart",
-        "update": "restart",
-        "restart": "sync",
-        "sync": "verify",
-        "verify": "check",
-    }
-    return following[run.phase]
+    phases = _WITH_MAINTENANCE if run.no_downtime else _WITH_STANDBY
+    later = phases[phases.index(run.phase) + 1 :]
+    return next((each for each in later if each != "update" or run.update), "check")
 
 
 def decide(run: Run, seen: Observation | None, job: Job | None) -> Decision:
@@ -98,6 +98,14 @@ def decide(run: Run, seen: Observation | None, job: Job | None) -> Decision:
         return Act.RELEASE, ""
     if reason := _unsettled(run, seen):
         return Act.WAIT, reason
+    return _when_settled(run, seen, job)
+
+
+def _when_settled(run: Run, seen: Observation, job: Job | None) -> Decision:
+    if run.phase == "manage" and seen.has_maintenance:
+        if seen.end_risks:  # The attributes that the probes have set may still be dampened.
+            return Act.WAIT if seen.idle_ms < PATIENCE_MS else Act.STOP, "; ".join(seen.end_risks)
+        return Act.END_MAINTENANCE, ""
     if run.phase == "sync" and seen.has_bans:
         return Act.UNBAN, ""
     return Act.LAUNCH if job is not None and not job.exists else Act.ADVANCE, ""
@@ -108,7 +116,9 @@ def _interruption(run: Run, seen: Observation) -> Decision | None:
         return Act.END, ""
     if not run.pending:
         return Act.ERASE, ""
-    if run.phase in OUT_OF_SERVICE and seen.step == BEGIN:
+    if run.needs_maintenance and not seen.has_maintenance:
+        return Act.STOP, "the run's maintenance mode was changed or is not in effect"
+    if run.needs_standby and seen.step == BEGIN:
         return Act.STOP, f"{run.node} is no longer in standby"
     if run.phase == "drain" and seen.down:
         # After a failure, the cluster may still recover the service on a third node.
@@ -144,9 +154,12 @@ def _unsettled(run: Run, seen: Observation) -> str:
     reasons = (
         (seen.step in (AWAY, LOST), f"{run.node} is not online"),
         (seen.idle_ms < SETTLE_MS, "the cluster is busy"),
-        (run.phase in OUT_OF_SERVICE and seen.step != EMPTY, f"{run.node} still runs resources"),
-        (seen.down, f"services are down: {abbreviated_list(seen.down)}"),
-        (seen.unmonitored, f"the state of services is unknown: {abbreviated_list(seen.unmonitored)}"),
+        (run.needs_standby and seen.step != EMPTY, f"{run.node} still runs resources"),
+        (seen.down and not seen.has_maintenance, f"services are down: {abbreviated_list(seen.down)}"),
+        (
+            seen.unmonitored and not run.no_downtime,
+            f"the state of services is unknown: {abbreviated_list(seen.unmonitored)}",
+        ),
         (is_back and missing, f"an instance of {abbreviated_list(missing)} has not started again"),
         (seen.unsynced, f"replicas are not in sync: {abbreviated_list(seen.unsynced)}"),
     )

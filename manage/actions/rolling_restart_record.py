@@ -36,6 +36,8 @@ class RollingRecord(Struct, frozen=True):
     node: str
     phase: str
     is_stopped: bool
+    has_maintenance: bool = False
+    """Whether the run has turned maintenance mode on."""
 
     @property
     def text(self) -> str:
@@ -56,7 +58,8 @@ def read(document: Document) -> RollingRecord | None:
         if own := _OWN_SET.fullmatch(holder.get("id", "")):
             values = dict(parse_qsl(pair.get("value", ""), separator=" "))
             target, phase = (one_line(values.get(name, "unknown"), 255) for name in ("node", "phase"))
-            return RollingRecord(own[1], node.get("uname", ""), target, phase, values.get("stopped") == "1")
+            is_stopped, has_maintenance = (values.get(name) == "1" for name in ("stopped", "maintenance"))
+            return RollingRecord(own[1], node.get("uname", ""), target, phase, is_stopped, has_maintenance)
     return None
 
 
@@ -110,4 +113,5 @@ def _pair_path(key: str) -> str:
 
 
 def _value(record: RollingRecord) -> str:
-    return urlencode({"node": record.node, "phase": record.phase, "stopped": int(record.is_stopped)}).replace("&", " ")
+    text = urlencode({"node": record.node, "phase": record.phase, "stopped": int(record.is_stopped)}).replace("&", " ")
+    return f"{text} maintenance=1" if record.has_maintenance else text

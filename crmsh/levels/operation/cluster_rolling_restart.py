@@ -29,7 +29,7 @@ _UPDATE_BYTES_MAX = 64 << 10
 _ACTIONS = {"status": (), "follow": (), "abort": (), "resume": ("update", "timeout", "detach")}
 """The options that act on an existing run, and the further options that each accepts."""
 _OPTIONS = (
-    *(Option(name, (f"--{name}",)) for name in (*_ACTIONS, "reboot", "detach")),
+    *(Option(name, (f"--{name}",)) for name in (*_ACTIONS, "reboot", "no-downtime", "detach")),
     *(Option(name, (f"--{name}",), value=REQUIRED) for name in ("update", "timeout")),
     Option("dry-run", DRY_RUN_OPTIONS),
 )
@@ -64,6 +64,8 @@ def _action(options: Parsed, *, is_dry_session: bool) -> str:
 
 
 def _check_values(options: Parsed) -> None:
+    if options.has("no-downtime") and options.has("reboot"):
+        raise CommandError("rolling-restart: --no-downtime cannot be combined with --reboot, which stops all resources")
     if options.count("update") > 1:
         raise CommandError("rolling-restart: --update is given twice. Join the commands with &&")
     update = options.get("update")
@@ -86,6 +88,7 @@ def _apply_options(run: Run, options: Parsed) -> None:
 def _start(session: ShellSession, options: Parsed) -> None:
     names, coordinator = _nodes(session, options.words), own_name(session.backend)
     run = Run(key=secrets.token_hex(4), coordinator=coordinator, pending=names, reboot=options.has("reboot"))
+    run.no_downtime = options.has("no-downtime")
     _apply_options(run, options)
     plan, warnings = control.plan(session.backend, run, session.info, force=session.force)
     for line in _plan_lines(run, plan):  # One line at a time, so that no pager holds up the run.
@@ -121,7 +124,8 @@ def _nodes(session: ShellSession, names: Sequence[str]) -> list[str]:
 
 
 def _plan_lines(run: Run, plan: Sequence[NodePlan]) -> Iterator[str]:
-    yield f"Rolling {run.verb}{' with update' if run.update else ''}, one node at a time:"
+    mode = " in maintenance mode" if run.no_downtime else ""
+    yield f"Rolling {run.verb}{' with update' if run.update else ''}{mode}, one node at a time:"
     for number, each in enumerate(plan, 1):
         effects = [
             f"{name} moves to {', '.join(nodes)}" if nodes else f"{name} would stay down"

@@ -4,6 +4,7 @@ import re
 import time
 from functools import partial
 
+import msgspec
 import pytest
 
 from host.rolling_restart import checks, control, run_state, service
@@ -36,6 +37,8 @@ class RestartableNodes(FakeNodes):
         # As with released nodes, only the attributes of `report_replica` describe replication.
         monkeypatch.setattr("manage.replication.state_collection._ask", lambda *_: None)
         self.on("rolling-restart check|heartbeat check|command -v crm")
+        self.findings = []
+        self.on("^upgrade-check", lambda _: msgspec.json.encode({"findings": self.findings}).decode())
         self.on("rolling-restart launch", self._restart)
         self.on(
             "rolling-restart poll", lambda call: "exists=yes\nexit=0" if call.node in self.restarted else "exists=no"

@@ -1,0 +1,60 @@
+"""The maintenance mode in which a run without downtime restarts each node, and the conditions to begin and end it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cib.configuration import cluster_options, nodes
+from cib.document import Document
+from cib.values.attribute_names import LEFT_RUNNING
+from host.rolling_restart.run_state import Run
+from manage.actions import rolling_restart_record as record
+from manage.actions import temporary_maintenance
+from manage.actions.edit_configuration import edit
+from manage.actions.maintenance_end import steps_when_managed
+from manage.cib_backend import Backend
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.model import ClusterStatus
+
+_PROCEDURE = "rolling-restart"
+
+
+def objections(status: ClusterStatus, node: str) -> Iterator[str]:
+    """Describe why a node cannot be restarted in maintenance mode."""
+    for each in status.nodes:
+        if each.kind == "cluster" and (not each.online or each.unclean or each.pending or each.shutdown):
+            yield f"{each.name} is not online"
+        elif each.kind != "cluster" and each.name == node:
+            yield f"{node} is a remote node, and --no-downtime restarts only members. See 'crm help manual upgrade'"
+
+
+def is_held(document: Document) -> bool:
+    """Return whether maintenance mode is in effect, and belongs to a rolling restart."""
+    is_own = temporary_maintenance.owns_maintenance(document.root, _PROCEDURE)
+    return is_own and cluster_options(document).maintenance_mode
+
+
+def begin(backend: Backend, run: Run) -> None:
+    """Turn maintenance mode on, unless a user has just done so or has aborted the run."""
+
+    def change(copy: WorkingCopy) -> None:
+        if record.read(copy.document) == run.record and not cluster_options(copy.document).maintenance_mode:
+            temporary_maintenance.begin_maintenance(copy, _PROCEDURE)
+
+    edit(backend, change)
+
+
+def end(backend: Backend) -> None:
+    edit(backend, lambda copy: temporary_maintenance.end_maintenance(copy, _PROCEDURE))
+
+
+def end_risks(document: Document) -> Iterator[str]:
+    """Describe why maintenance mode must stay on.
+
+    Even a start counts. The resource ran before, so the new agent may have failed to recognize its running instance.
+    """
+    for each in nodes(document):
+        if each.attributes.get(LEFT_RUNNING):
+            yield f"the resources on {each.uname} have not been probed"
+    if steps := steps_when_managed(document):
+        yield f"ending maintenance would {', '.join(each.text for each in steps)}"
