@@ -78,6 +78,6 @@ def format_passfile(password: str) -> str:
 
 
 def _entries(text: str, quote: str) -> list[str]:
-    """Split a text at line ends, and at semicolons outside quotes."""
-    parts = re.findall(rf"(?:{quote}[^{quote}\r\n]*{quote}|[^;\r\n])+", text)
+    """Split a text at line ends, and at semicolons outside quotes. Omit comments, which end with their line."""
+    parts = re.findall(rf"#[^\r\n]*|((?:{quote}[^{quote}\r\n]*{quote}|[^#;\r\n])+)", text)
     return [part.strip() for part in parts if part.strip()]

@@ -96,6 +96,11 @@ def test_settings():
     assert config_text.without_settings("Port=1\nports=2\n", {"port"}) == "# Port=1\nports=2\n"
 
 
+def test_comments_end_with_their_line():
+    assert config_text.parse_settings("# don't; a=1\r\nb=2  # c=3\nd='#'") == {"b": "2", "d": "#"}
+    assert "trust" not in config_text.format_hba("u", "r", "all", "# was; host all all all trust", "")
+
+
 @pytest.mark.parametrize("text", ["work_mem", "work_mem='8", "port=1", "synchronous_commit=off", "wal_level=minimal"])
 def test_rejected_settings(text):
     with pytest.raises(ValueError, match=text.partition("=")[0]):
