@@ -250,5 +250,6 @@ def _check_ocf_service(
         needs.file(data := given["pgdata"], reader=user)
         servers.check_postgresql(needs, given.get("config") or f"{data}/postgresql.conf", data, user)
         return
-    for path in filter(None, map(given.get, _FILES)):
+    files = ("config",) if kind == "postgresql" else _FILES  # That agent clones a missing data directory.
+    for path in filter(None, map(given.get, files)):
         needs.file(path, "if-different", user)

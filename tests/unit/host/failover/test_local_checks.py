@@ -36,6 +36,7 @@ primitive disk ocf:pacekeeper:Filesystem params device=/dev/absent/other directo
 primitive local ocf:pacekeeper:anything params binfile={tmp_path}/server
 primitive ip ocf:pacekeeper:IPaddr2 params ip=192.0.2.1 nic=absent0
 primitive locked ocf:pacekeeper:Dummy params fake=lrm://
+primitive db ocf:pacekeeper:postgresql params pgdata={tmp_path}/not-cloned-yet
 """
     assert checked(text) == {
         "volume": [("agent", "certain")],
@@ -45,6 +46,7 @@ primitive locked ocf:pacekeeper:Dummy params fake=lrm://
         "local": [("program", "if-different")],
         "ip": [("interface", "certain")],
         "locked": [("secret", "certain")],
+        "db": [],
     }
     assert checked(text, deadline=0) == {}
 
