@@ -33,6 +33,8 @@ def maintain(instance: Instance) -> Report | None:
         _handle_exit(instance)
     if not instance.refresh():
         return None
+    if instance.cluster.state.nodes[instance.node].is_remote:
+        fail(Exit.NOT_INSTALLED, "remote and guest nodes cannot run this agent. Ban the database from this node")
     report = replace(_advance(instance), token=instance.memory.token)
     if instance.cluster.record is None and instance.data.system_id():
         report = replace(report, lineage=instance.data.lineage())

@@ -4,6 +4,7 @@ from contextlib import closing, suppress
 
 import pytest
 
+from lab.namespaces.remote_nodes import add_machine
 from lab.postgresql.clients import HBA_RULE, UNAVAILABLE
 from lab.postgresql.cluster import Database, cluster, missing
 
@@ -144,3 +145,18 @@ def test_primary_whose_data_was_deleted_or_replaced_is_not_promoted_again(databa
         rm -r {PGDATA}; mv {PGDATA}.backup {PGDATA}; crm resource maintenance dbs off""")  # fmt: skip
     assert database.wait_until_redundant() == "node1"
     assert not database.violations()
+
+
+def test_remote_node_gets_no_instance_and_rejects_one(database):
+    machine = add_machine(database.lab, "db7")
+    machine.node.boot()
+    machine.start()
+    database.lab["node1"].run(["crm", "-w", "-F", "configure", "load", "update", "-"], stdin=machine.lines())
+    status = shell(database, "node1", "crm_mon -1")
+    assert "RemoteOnline: [ db7 ]" in status
+    assert "Unpromoted: [ node2 ]" in status
+    assert "Failed" not in status
+
+    status = shell(database, "node1", "crm -w configure delete dbs-on-members || true; crm_mon -1")
+    assert "remote and guest nodes cannot run this agent" in status
+    assert "Promoted: [ node1 ]" in status
