@@ -1,5 +1,6 @@
 """Replicated PostgreSQL from the wizard keeps every acknowledged row, and regains its redundancy without a command."""
 
+import json
 import time
 from contextlib import closing, contextmanager
 
@@ -44,6 +45,11 @@ def fenced(lab):
     return [name for _, _, name in lab.fencings]
 
 
+def replication_states(lab):
+    health = lab["node1"].run(["pacekeeper", "crm", "cluster", "health", "--json"], check=False)
+    return {each["node"]: each["sync"] for each in json.loads(health.stdout)["replication"]}
+
+
 def data_directory_inode(database, name):
     """Return a value that a rewind keeps and that a new clone changes."""
     ((path,),) = database.clients.query(name, "show data_directory")
@@ -81,6 +87,7 @@ def test_setup_switchover_failover_and_rejoin(kind, engine):
             assert database.wait_until_redundant() == "node2"
             assert [data_directory_inode(database, name) for name in site.names] == inodes
             assert fenced(site.lab) == ["node2"]
+            assert replication_states(site.lab) == {"node1": "in-sync", "node2": "primary"}
 
 
 @pytest.mark.long(seconds=240, watches=(*WATCHED, "host/rolling_restart/"))
