@@ -11,7 +11,7 @@ class Sync(StrEnum):
     PRIMARY = "primary"
     IN_SYNC = "in-sync"
     ASYNCHRONOUS = "asynchronous"
-    """It replicates as configured, but may lack the latest commits."""
+    """The instance replicates as configured, but may lack the latest commits."""
     BEHIND = "behind"
     BROKEN = "broken"
     UNKNOWN = "unknown"
