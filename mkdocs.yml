@@ -7,6 +7,7 @@ strict: true
 theme:
   name: readthedocs
   highlightjs: false # it is loaded from the internet
+extra_css: [manual.css]
 markdown_extensions:
   - toc:
       permalink: true
