@@ -1,7 +1,7 @@
 """The messaging layer: heartbeats, authenticated links, membership, quorum and supervision of the node's daemons.
 
 This package has no knowledge of resources. `messages` defines its interface to the controller, and `client` connects to
-it. `node.HeartbeatNode` is the core of the native cluster stack, and `command` implements the `heartbeat` command.
+it. `node.HeartbeatNode` is the core of the native stack, and `command` implements the `heartbeat` command.
 
 Subpackages, from the lowest layer to the highest:
 

@@ -10,7 +10,9 @@ from ipc.supervision import Attach, SupervisorToChild
 from ipc.time_units import Milliseconds
 
 Engine = Literal["heartbeat", "corosync"]
-"""The cluster stack: the native protocol or Corosync."""
+"""The cluster stack: the native stack or Corosync."""
+STACK_NAMES: dict[Engine, str] = {"heartbeat": "the native stack", "corosync": "Corosync"}
+"""The name of each stack in a sentence."""
 
 QuorumBasis = Literal["majority", "two_node", "alone", "votequorum", "none"]
 """The reason why a view has quorum.

@@ -1,4 +1,4 @@
-"""The top-level core of the native cluster stack.
+"""The top-level core of the native stack.
 
 It routes events between the failure detector, membership, quorum, session and supervisor cores, and publishes their
 state in heartbeats. docs/design/membership.md describes the protocol.
@@ -105,7 +105,7 @@ FLUSH_TIMER = "node.flush"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
-    """The native cluster stack's state machine for membership and messaging.
+    """The native stack's state machine for membership and messaging.
 
     It performs no I/O itself. It returns I/O requests (effects), which the daemon or the simulator carries out.
     """

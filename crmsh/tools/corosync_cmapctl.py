@@ -135,7 +135,7 @@ def _track(call: ToolCall, is_wanted: Callable[[str], bool]) -> None:
 def values_of(seen: StackSnapshot) -> dict[str, KeyValue]:
     """Return the emulated Corosync cmap keys and their values.
 
-    Only the keys in cmap_keys(7) that have an equivalent in Pacekeeper's native cluster stack are included.
+    Only the keys in cmap_keys(7) that have an equivalent in Pacekeeper's native stack are included.
     """
     status, here = seen.status, set(seen.members)
     found: dict[str, KeyValue] = {}

@@ -63,7 +63,7 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         "engine",
         "heartbeat",
         "Selects the cluster stack, which provides membership, quorum and messaging. 'heartbeat' is the native "
-        "protocol. 'corosync' uses Corosync, configured in corosync.conf. A node refuses to start if this value "
+        "stack. 'corosync' uses Corosync, configured in corosync.conf. A node refuses to start if this value "
         "differs from the stack that it last used. Run 'crm cluster engine' to switch all nodes together.",
     ),
     _entry(

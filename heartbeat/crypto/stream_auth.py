@@ -10,7 +10,7 @@ import struct
 
 from heartbeat.config.authkeys import AuthKeys, Key
 from heartbeat.crypto.message_auth import BadSeal, Seal, derive_seal
-from heartbeat.messages import Engine, Member
+from heartbeat.messages import STACK_NAMES, Engine, Member
 
 NONCE_BYTES = 32
 FRAME_BYTES_MAX = 32 * 1024
@@ -51,7 +51,7 @@ class StreamHandshake:
         number, peer, engine = _decode_hello(data)
         if engine != self._engine:
             raise HandshakeFailed(
-                f"{peer.name!a} runs on engine {engine}, and {self._me.name} on engine {self._engine}"
+                f"{peer.name!a} runs on {STACK_NAMES[engine]}, and {self._me.name} on {STACK_NAMES[self._engine]}"
             )
         if self._expected is not None and peer.name != self._expected:
             raise HandshakeFailed(f"{peer.name} answered where {self._expected} was expected")

@@ -45,7 +45,7 @@ from heartbeat.events import (
 from heartbeat.file_changes import Keys, LinkNow, NodeSnapshot, ReloadResult, RemoveNode, Stall, TakeFiles
 from heartbeat.identity.hardware import local_origin
 from heartbeat.ip_addresses import with_port
-from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
+from heartbeat.messages import STACK_NAMES, Engine, LinkStatus, LongPause, Member, Status
 from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.network.rejected_packets import Refusals
 from heartbeat.network.tcp_streams import StreamHub, StreamLink
@@ -486,7 +486,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         The two nodes cannot form a membership, so both could start the same resources. To prevent that, stop this node
         if the caller has chosen it to stop (`gives_way`) and it has never had quorum.
         """
-        reason = f"{name} runs on engine {engine}, and {self._place.name} on engine {self._config.engine}"
+        reason = f"{name} runs on {STACK_NAMES[engine]}, and {self._place.name} on {STACK_NAMES[self._config.engine]}"
         self._count_refusal(with_port(*source), reason)
         gives_way = gives_way and not self._had_quorum and not (self._place.directories.run / CHANGING).exists()
         if gives_way and name in self._config.nodes and not self._gives_way:

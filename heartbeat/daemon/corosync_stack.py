@@ -189,7 +189,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         self._count_refusal(with_port(address, 0), reason)
 
     def _datagram(self, data: bytes, source: tuple[str, int]) -> bytes | None:
-        """Handle a heartbeat from a peer that uses the native cluster stack while this node uses Corosync.
+        """Handle a heartbeat from a peer that uses the native stack while this node uses Corosync.
 
         Return a reply that tells the peer about the mismatch, or None if no reply can be sent. Packets that are not
         signed with this cluster's key are ignored.

@@ -1,4 +1,4 @@
-"""The I/O shell of the native cluster stack, which converts datagrams into events and sends the core's packets."""
+"""The I/O shell of the native stack, which converts datagrams into events and sends the core's packets."""
 
 import os
 from collections.abc import Callable
@@ -61,7 +61,7 @@ from ipc.time_units import Milliseconds
 
 
 class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
-    """The daemon of the native cluster stack, which communicates over the links in ha.cf."""
+    """The daemon of the native stack, which communicates over the links in ha.cf."""
 
     PAUSE_ADVICE = "run 'crm cluster timing' to find a safe deadtime"
 
@@ -74,7 +74,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         log: Log,
         command_of: CommandOf = module_command,
     ) -> None:
-        """Create the heartbeat daemon for a node that uses the native cluster stack.
+        """Create the heartbeat daemon for a node that uses the native stack.
 
         `command_of` maps the name of a child process to its command line.
         """

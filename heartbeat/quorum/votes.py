@@ -1,4 +1,4 @@
-"""The vote counting rules of the native cluster stack.
+"""The vote counting rules of the native stack.
 
 Votes are counted against the full node list, never against the previous view. Otherwise a cluster could shrink step by
 step into two partitions that both have quorum.

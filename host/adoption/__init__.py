@@ -9,5 +9,5 @@
 - `cpg_groups`: which cluster manager runs on each Corosync node
 - `pacemaker_maintenance`, `migrated_node_attributes`: node attributes that keep both managers from starting resources
   meanwhile
-- `stack_config_conversion`, `cluster_stack_switch`: switching between the native cluster stack and Corosync
+- `stack_config_conversion`, `cluster_stack_switch`: switching between the native stack and Corosync
 """

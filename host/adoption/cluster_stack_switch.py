@@ -1,4 +1,4 @@
-"""Switches one node between the native cluster stack and Corosync while its services keep running.
+"""Switches one node between the native stack and Corosync while its services keep running.
 
 `prepare` first saves the configuration for both stacks. `switch` can then move the node to either stack, and can be
 interrupted and repeated. An interrupted change can therefore be completed or rolled back one node at a time.

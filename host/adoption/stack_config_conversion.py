@@ -1,4 +1,4 @@
-"""Converts the configuration between the native cluster stack and Corosync, without I/O."""
+"""Converts the configuration between the native stack and Corosync, without I/O."""
 
 from __future__ import annotations
 

@@ -83,7 +83,7 @@ def files_for_existing_conf() -> list[File]:
 def node_files(ha_cf: str, key: bytes) -> list[File]:
     """Return the files authkeys and ha.cf for a new node.
 
-    They are needed both with the native cluster stack and with Corosync.
+    They are needed both with the native stack and with Corosync.
     """
     return [
         File("config", AUTHKEYS, initial_config.authkeys(key).encode(), 0o600),

@@ -24,7 +24,7 @@ from cib.values.other_manager_attribute import ENGINE, OTHER_MANAGER, from_text
 from crmd.client import Client
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.corosync.messages import GROUP
-from heartbeat.messages import Engine, Member, Status
+from heartbeat.messages import STACK_NAMES, Engine, Member, Status
 from host.adoption import cluster_stack_switch, cpg_groups, migrated_node_attributes, stack_config_conversion
 from host.adoption.cluster_stack_switch import RingFiles
 from host.adoption.config_conversion import deadtime_s
@@ -87,7 +87,7 @@ def switch(context: ProcedureContext, wanted: Engine, status: Status | None, sho
         _unmark(context, document, members)
         if not context.dry_run:
             run_on([member.name for member in members], [*_COMMAND, wanted, STEP, "forget"], _STEP_S_MAX)
-        context.info(f"the cluster stack is already {wanted}")
+        context.info(f"the cluster already uses {STACK_NAMES[wanted]}")
     else:
         with exclusive(context, "the change of the cluster stack"):
             _change(context, wanted, directories, show)
@@ -127,7 +127,9 @@ def _change(
         for finding in _outside_maintenance(document):
             context.warning(f"{finding.text}: {finding.remedy}")
         return
-    require_approval(context, f"Restart the cluster on {', '.join(names)} with {wanted}? Resources keep running")
+    require_approval(
+        context, f"Restart the cluster on {', '.join(names)} with {STACK_NAMES[wanted]}? Resources keep running"
+    )
     _step_on_nodes(names, wanted, "prepare", msgspec.json.encode(ring))
     settle(context)
     context.backend.apply(
@@ -217,7 +219,7 @@ def _step_on_nodes(names: Sequence[str], wanted: Engine, step: str, given: bytes
 
     Raise ProcedureError if any node fails.
     """
-    failure = f"not all nodes can switch to {wanted}; nothing was changed"
+    failure = f"not all nodes can switch to {STACK_NAMES[wanted]}; nothing was changed"
     return run_everywhere(names, [*_COMMAND, wanted, STEP, step], failure, given=given)
 
 
@@ -237,14 +239,16 @@ def _resume_change(
     stays = status is not None and status.engine == wanted
     context.info(
         "resuming an interrupted change of the cluster stack: the nodes in this partition "
-        f"({', '.join(here)}) {'already use' if stays else 'will switch to'} the {wanted} stack"
+        f"({', '.join(here)}) {'already use' if stays else 'will switch to'} {STACK_NAMES[wanted]}"
     )
     if not stays:
         _refuse(list(_outside_maintenance(document)))
         cluster_stack_switch.refuse_unprepared(directories)
         if context.dry_run:
             return
-        require_approval(context, f"Restart the cluster on these nodes with {wanted}? Resources keep running")
+        require_approval(
+            context, f"Restart the cluster on these nodes with {STACK_NAMES[wanted]}? Resources keep running"
+        )
         # Try to preserve the attributes set by agents. The existing marks already keep all nodes inactive.
         with suppress(BackendError):
             if members:
@@ -272,7 +276,7 @@ def _unmark(context: ProcedureContext, document: Document, members: Sequence[Mem
 
 def _switch(context: ProcedureContext, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
     """Restart the nodes with the new stack and wait for this node. Raise ProcedureError if it fails to start."""
-    context.info(f"restarting {', '.join(names)} with {wanted}; resources keep running")
+    context.info(f"restarting {', '.join(names)} with {STACK_NAMES[wanted]}; resources keep running")
     for ran in run_on(
         [name for name in names if not is_local_node(name)], [*_COMMAND, wanted, STEP, "begin"], _STEP_S_MAX
     ):
@@ -280,7 +284,9 @@ def _switch(context: ProcedureContext, wanted: Engine, names: Sequence[str], dir
             context.warning(f"{ran.node}: {command_error_text(ran)}")
     if _spawn_switch(wanted, directories).wait():
         said = (directories.log / cluster_stack_switch.LOG).read_text(errors="replace").splitlines()
-        raise ProcedureError(f"this node failed to start with {wanted}", (*said, *_recovery_hints(wanted, "here")))
+        raise ProcedureError(
+            f"this node failed to start with {STACK_NAMES[wanted]}", (*said, *_recovery_hints(wanted, "here"))
+        )
 
 
 def _switch_all(context: ProcedureContext, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
@@ -294,7 +300,7 @@ def _switch_all(context: ProcedureContext, wanted: Engine, names: Sequence[str],
         text = f"{late} did not rejoin: see {directories.log / cluster_stack_switch.LOG} there for the reason"
         raise ProcedureError(text, _recovery_hints(wanted, f"on {late}"), error.rc) from None
     run_on(names, [*_COMMAND, wanted, STEP, "forget"], _STEP_S_MAX)
-    context.info(f"all nodes run with {wanted}: check 'crm status', then run 'crm maintenance off'")
+    context.info(f"all nodes run with {STACK_NAMES[wanted]}: check 'crm status', then run 'crm maintenance off'")
 
 
 def _recovery_hints(wanted: Engine, where: str) -> tuple[str, ...]:

@@ -64,7 +64,7 @@ def _site(options: argparse.Namespace, seed: int, say: Callable[[str], None]) ->
         corosync.usual_engine() if os.environ.get(corosync.ENGINE_VARIABLE) else "corosync"
     )
     if engine == "corosync" and (reason := corosync.missing()):
-        say(f"Using the native cluster stack: {reason}.")
+        say(f"Using the native stack: {reason}.")
         engine = "heartbeat"
     if not options.database_only:
         if not (reason := containers.missing()):

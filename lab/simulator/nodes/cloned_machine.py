@@ -1,4 +1,4 @@
-"""A second machine that runs the native protocol under the name of an existing node."""
+"""A second machine that runs the native stack under the name of an existing node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Simulates the I/O of the heartbeat daemon around the real core of the native protocol."""
+"""Simulates the I/O of the heartbeat daemon around the real core of the native stack."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def make_core(machine: SimulatedMachine, saved: DurableState) -> HeartbeatNode:
 
 
 class MessagingProcess(LayerProcess[HeartbeatNode]):
-    """A simulated heartbeat process that uses the native protocol."""
+    """A simulated heartbeat process that uses the native stack."""
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine, make_core(machine, machine.disk.heartbeat))

@@ -78,7 +78,7 @@ def test_interrupted_switch_can_be_rolled_back_or_finished() -> None:
         site.do(f"printf '[Unit]\\nRefuseManualStop=yes\\n' >{BROKEN}; systemctl daemon-reload", "node2")
         site.do("crm maintenance on; crm cluster engine corosync -y >/dev/null 2>&1 & echo $! >/run/typed")
         site.says("cat /var/log/pacekeeper/engine-change.log", "stop heartbeat' failed", on="node2")
-        site.says("heartbeat status", "node2 runs on engine heartbeat")
+        site.says("heartbeat status", "node2 runs on the native stack")
         site.do("kill $(cat /run/typed)")
         site.do("rm /var/log/pacekeeper/engine-change.log", "node2")
         site.do(f"rm {BROKEN}; systemctl daemon-reload", "node2")

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from heartbeat.messages import Status, StatusQuery
+from heartbeat.messages import STACK_NAMES, Status, StatusQuery
 from ipc.transport.blocking_client import BlockingConnection
 from lab.namespaces.journal import read, starts
 from lab.probe import boottime_ms
@@ -271,10 +271,10 @@ def test_joining_node_with_a_different_stack_is_reported_and_stops(make_cluster,
     cluster.wait_running(on="node1")
     new.run(["heartbeat", "start"], check=False)
     lab.wait_for("it stops", lambda: not new.daemon_pids("heartbeat"))
-    assert f"node1 runs on engine {engine}, and node2 on engine {other}. Stopping this node" in log(new)
-    assert f"node2 runs on engine {other}, and node1 on engine {engine}" in log(there)
+    assert f"node1 runs on {STACK_NAMES[engine]}, and node2 on {STACK_NAMES[other]}. Stopping this node" in log(new)
+    assert f"node2 runs on {STACK_NAMES[other]}, and node1 on {STACK_NAMES[engine]}" in log(there)
     assert status(there).quorum.quorate
 
     lab.engine = engine
     lab.write_node_files(new, ha_cf(cluster.names), KEYS)
-    assert f"this node last ran on {other}" in new.run(["heartbeat", "start"], check=False).stderr
+    assert f"this node last ran on {STACK_NAMES[other]}" in new.run(["heartbeat", "start"], check=False).stderr

@@ -65,10 +65,10 @@ def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
     assert refusal(node, "engine corosync\n") == refusal(node, OWN) == ""
     (node.state / "heartbeat.state").touch()
     assert recorded_engine(node.state) == "heartbeat"
-    assert "this node last ran on heartbeat" in refusal(node, "engine corosync\n")
+    assert "this node last ran on the native stack" in refusal(node, "engine corosync\n")
     record_engine(node.state, "corosync")
     assert refusal(node, "engine corosync\n") == ""
-    assert "this node last ran on corosync" in refusal(node, OWN)
+    assert "this node last ran on Corosync" in refusal(node, OWN)
     (node.state / "engine").write_text("cman\n")
     assert "unknown cluster stack 'cman'" in refusal(node, OWN)
 
@@ -83,7 +83,7 @@ def test_reload_with_another_engine_is_rejected(node):
     """It would lose its links and nodes."""
     answer = taken(node, OWN, OWN + "engine corosync\n")
     assert not answer.ok
-    assert "while this node runs on heartbeat" in answer.problems[0]
+    assert "while this node runs on the native stack" in answer.problems[0]
 
 
 @pytest.mark.parametrize("change", [MoveAddress("192.0.2.1", "192.0.2.2"), SetTimes(100, 1000), MeasureTimes(on=True)])
@@ -96,7 +96,7 @@ def test_corosync_settings_cannot_be_changed_in_ha_cf(node, change):
 def test_a_stream_of_the_other_engine_is_refused_by_name():
     connector = StreamHandshake(keys(), Member("a", 1), bytes(32), "b")
     acceptor = StreamHandshake(keys(), Member("b", 1), bytes(32), None, "corosync")
-    with pytest.raises(HandshakeFailed, match="'a' runs on engine heartbeat, and b on engine corosync"):
+    with pytest.raises(HandshakeFailed, match="'a' runs on the native stack, and b on Corosync"):
         acceptor.receive_hello(connector.hello)
-    with pytest.raises(HandshakeFailed, match="'b' runs on engine corosync, and a on engine heartbeat"):
+    with pytest.raises(HandshakeFailed, match="'b' runs on Corosync, and a on the native stack"):
         connector.receive_hello(acceptor.hello)
