@@ -20,7 +20,7 @@ from heartbeat.config.links import Link, Mcast, describe
 from heartbeat.environment_file import unit_options
 from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6
-from heartbeat.messages import Status, StatusQuery
+from heartbeat.messages import STACK_NAMES, Status, StatusQuery
 from heartbeat.network.links import LinkError, LinkPlan, group_links, require_device, require_ipv6
 from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
 from heartbeat.node_name_checks import name_problems, sbd_slot_problems
@@ -134,7 +134,7 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
         return []  # this user cannot start the node either
     except (OSError, ValueError) as error:
         return [Problem("error", path, line, f"engine: cannot determine the previously used cluster stack: {error}")]
-    if last in (None, config.engine):
+    if last is None or last == config.engine:
         return []
     expected = (
         f"'engine {last}' in ha.cf; to switch all nodes to the other cluster stack, run 'crm cluster engine "
@@ -145,7 +145,7 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
             "error",
             path,
             line,
-            f"engine: the cluster stack cannot be changed by editing ha.cf; this node last ran on {last}",
+            f"engine: the cluster stack cannot be changed by editing ha.cf; this node last ran on {STACK_NAMES[last]}",
             config.engine,
             expected,
         )

@@ -36,6 +36,7 @@ from heartbeat.file_changes import (
     TakeFiles,
     WaitingLink,
 )
+from heartbeat.messages import STACK_NAMES
 from heartbeat.network.links import LinkError, LinkUnavailable, UdpLink, group_links, locate, open_link
 from heartbeat.network.name_lookup import FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
 from heartbeat.preflight_checks import CheckedFiles, check_files, is_waiting
@@ -90,7 +91,8 @@ def prepare_reload(take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair
     if checked.config is None or checked.keys is None:
         return ReloadResult(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:
-        text = f"cannot switch to engine {checked.config.engine} while this node runs on {running.config.engine}"
+        wanted, current = STACK_NAMES[checked.config.engine], STACK_NAMES[running.config.engine]
+        text = f"cannot switch to {wanted} while this node runs on {current}"
         return ReloadResult(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
