@@ -5,15 +5,12 @@ An entry with only `test` refers to the mutation of the same name in tests/simul
 Set `without_gate` if the claim gate prevents the same harm. The test must then pass without the gate alone.
 """
 
-import os
-import subprocess
-import sys
 import tomllib
 from pathlib import Path
 
 import pytest
 
-from tests.guards.mutant import DETECTED
+from tests.guards.mutant import DETECTED, run_mutant
 from tests.mutation_import import WITHOUT_GATE, mutated_code
 from tests.run import ROOT
 
@@ -23,12 +20,6 @@ GUARDS = [
     for path in sorted(Path(__file__).parent.glob("*.toml"))
     for name, guard in tomllib.loads(path.read_text()).items()
 ]
-
-
-def run_mutant(*arguments):
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("PACEKEEPER_TEST_")}
-    command = [sys.executable, "-m", "tests.guards.mutant", *arguments]
-    return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
 
 
 @pytest.mark.parametrize("guard", GUARDS)
@@ -42,10 +33,10 @@ def test_mutation_applies(guard):
 def test_mutation_is_detected(guard):
     gate = WITHOUT_GATE if guard.get("without_gate") else ()
     if gate:
-        alone = run_mutant(*gate, guard["test"])
-        assert alone.returncode == 0, alone.stdout + alone.stderr
-    done = run_mutant(*gate, guard["file"], guard["right"], guard["wrong"], guard["test"])
-    assert done.returncode == DETECTED, f"{guard['test']} does not detect the mutation:\n{done.stdout}{done.stderr}"
+        code, output = run_mutant(*gate, guard["test"])
+        assert code == 0, output
+    code, output = run_mutant(*gate, guard["file"], guard["right"], guard["wrong"], guard["test"])
+    assert code == DETECTED, f"{guard['test']} does not detect the mutation:\n{output}"
 
 
 @pytest.mark.slow
@@ -53,5 +44,5 @@ def test_mutation_is_detected(guard):
     ("wrong", "detected"), [("if False:", True), ("if len(others):", False), ("if misspelled:", False), ("if", False)]
 )
 def test_only_changed_behaviour_counts_as_detected(wrong, detected):
-    done = run_mutant("lab/namespaces/journal.py", "if others:", wrong, "tests/unit/lab/test_journal.py")
-    assert (done.returncode == DETECTED) == detected, done.stdout + done.stderr
+    code, output = run_mutant("lab/namespaces/journal.py", "if others:", wrong, "tests/unit/lab/test_journal.py")
+    assert (code == DETECTED) == detected, output
