@@ -12,9 +12,9 @@ from hypothesis import HealthCheck, settings
 
 from cib.tree.xml import serialise
 from manage.configuration.working_copy import WorkingCopy
-from tests import results, selection
+from tests import cpu_time, results, selection
 from tests.run import HANGS, TEST_HANGS_S
-from tests.seeds import FULL
+from tests.seeds import BULK
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     # Background jobs ignore SIGINT, and the tests' child processes would inherit that.
@@ -27,7 +27,7 @@ settings.register_profile(
     "pacekeeper",
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow],
-    derandomize=not FULL,
+    derandomize=not BULK,
     print_blob=True,  # allows a failed random example to be replayed
 )
 settings.load_profile("pacekeeper")
@@ -37,8 +37,11 @@ COPIES_LOOKED_AT = 20
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    gc.set_threshold(500_000)  # until the tests are collected, nearly all objects stay alive
     if (path := os.environ.get(results.FILE_VARIABLE)) and not hasattr(config, "workerinput"):
         config.pluginmanager.register(results.Recorder(Path(path)))
+    if path:
+        config.pluginmanager.register(cpu_time.Meter(), cpu_time.PLUGIN)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -53,12 +56,18 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if not selection.is_quick(item):
             item.add_marker(pytest.mark.slow(medium=not selection.is_slow(item)))
-        if (long := item.get_closest_marker("long")) and config.getoption("timeout"):
-            item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * long.kwargs["seconds"])))
+        if (long := item.get_closest_marker("long")) and (timeout := config.getoption("timeout")):
+            item.add_marker(pytest.mark.timeout(max(timeout, TEST_HANGS_S, HANGS * long.kwargs["seconds"])))
     yield
     if plan := os.environ.get(selection.PLAN_VARIABLE):
         items[:] = selection.select(items, selection.Plan.read(Path(plan)))
     items.sort(key=lambda item: not item.get_closest_marker("long"))  # started last, one would leave processors idle
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    unmatched = selection.unmatched_watches(item)
+    assert not unmatched, f"these paths in the test's `watches` match no file: {', '.join(unmatched)}"
 
 
 def pytest_collection_finish() -> None:

@@ -16,6 +16,8 @@ from lab.namespaces.node import WaitTimeout
 FILE_VARIABLE = "PACEKEEPER_TEST_RESULTS"
 NO_RETRY = ("retry", False)
 """The entry of a test's `user_properties` that makes a failure final."""
+CPU_SECONDS = "cpu_seconds"
+"""The name of the entry that has the test's CPU time."""
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -30,6 +32,8 @@ class Result(msgspec.Struct, frozen=True):
     error: str = ""
     """The traceback of a failure. It names the random seed, which an interrupted run would otherwise lose."""
     skip_message: str = ""
+    cpu_seconds: float = 0.0
+    """The CPU time of the test and its child processes."""
 
 
 def read(path: Path) -> dict[str, Result]:
@@ -86,7 +90,9 @@ class Recorder:
         error = "\n".join(each.longreprtext for each in reports if each.failed).encode(errors="replace").decode()
         is_long = "long" in report.keywords
         message = "".join(map(_skip_message, reports))
-        append(self._path, [Result(report.nodeid, outcome, time.time(), seconds, retryable, is_long, error, message)])
+        cpu_seconds = sum(value for name, value in report.user_properties if name == CPU_SECONDS)
+        result = Result(report.nodeid, outcome, time.time(), seconds, retryable, is_long, error, message, cpu_seconds)
+        append(self._path, [result])
 
 
 def _skip_message(report) -> str:

@@ -1,6 +1,6 @@
 """Runs the tests in stages, and lists at the end what was skipped and why.
 
-usage: ./run test [--quick | --extended | --full] [--only STAGE]... [--again] [--strict-skips]
+usage: ./run test [--quick | --extended | --full | --bulk] [--only STAGE]... [--failed] [--again] [--strict-skips]
 """
 
 import argparse
@@ -14,9 +14,9 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
@@ -54,9 +54,15 @@ IN_ONE_PROCESS = tuple(
 AGAIN_MAX = 5
 """Tests are not retried if more than this number failed."""
 EXTENDED_STAGES = ("slow", "conformance", "lab", "simulation", "inputs")
+BULK_STAGES = ("slow", "lab", "simulation", "inputs")
+RESUMABLE = ("full", "bulk")
+LABS_PER_CPU = 5
+"""The limit for parallel lab tests in a full run. tests/parallel_labs.py starts as many as the CPUs can serve."""
+SLOWEST_FILES = 25
 TESTS_FAILED, NO_TESTS = 1, 5
 """Exit codes of pytest."""
-FULL_RUNS = ROOT / "build/full-test"
+UNFINISHED_RUNS = ROOT / "build/unfinished-tests"
+LAST_RESULTS = ROOT / "build/test-results"
 INPUTS = "tests/lab/test_written_inputs.py"
 """The test that checks the scheduler inputs saved by the lab stage."""
 
@@ -87,6 +93,8 @@ class Outcome:
     tests: list[results.Result]
     retried: list[str]
     forbidden_skips: list[results.Result]
+    completed: bool
+    """Whether all selected tests ran."""
 
 
 def pytest(*arguments: str) -> tuple[str, ...]:
@@ -98,9 +106,18 @@ def pytest_at_once(*arguments: str, each: Literal["worksteal", "loadfile"] = "wo
     return pytest("-n", str(os.cpu_count() or 1), "--dist", each, *arguments)
 
 
-def stages(full: bool) -> list[Stage]:
+def pytest_labs(*arguments: str) -> tuple[str, ...]:
+    """Return a pytest command for tests that mostly wait, with several workers per processor."""
+    workers = str(LABS_PER_CPU * (os.cpu_count() or 1))
+    return pytest("-p", "tests.parallel_labs", "-n", workers, "--dist=loadgroup", "--no-loadscope-reorder", *arguments)
+
+
+def stages(suite: selection.Suite) -> list[Stage]:
     """Return the stages in execution order, fastest first."""
-    factor = 10 if full else 1
+    factor = {"full": 3, "bulk": 20}.get(suite, 1)
+    lab_tests = ("tests/lab", f"--ignore={INPUTS}")
+    lab = pytest_labs(*lab_tests) if suite == "full" else pytest_at_once(*lab_tests)
+    slow = "not lab" if suite == "bulk" else "slow and not lab"  # some quick tests are randomised too
     return [
         Stage("lint", (str(BIN / "ruff"), "check", "."), True, 0.5),
         Stage("format", (str(BIN / "ruff"), "format", "--check", "-q", "."), True, 0.5),
@@ -113,10 +130,9 @@ def stages(full: bool) -> list[Stage]:
             True,
             2,
         ),
-        Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", "slow and not lab"), False, 6 * factor, 100),
+        Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", slow), False, 6 * factor, 100),
         Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100),
-        # With more clusters than processors, nodes would miss heartbeats.
-        Stage("lab", pytest_at_once("tests/lab", f"--ignore={INPUTS}"), False, 9 * factor, 1200),
+        Stage("lab", lab, False, 9 * factor, 1200),
         Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, beside="lab"),
         Stage("inputs", pytest(INPUTS), False, 1 * factor),
     ]
@@ -130,10 +146,12 @@ def main() -> int:
     group.add_argument(
         "--extended", action="store_true", help="the ordinary tests that a plain run omits, and a batch of long tests"
     )
+    group.add_argument("--full", action="store_true", help="all scripted tests; resumes an interrupted run")
     group.add_argument(
-        "--full", action="store_true", help="all tests, with thousands of seeds and inputs; resumes an interrupted run"
+        "--bulk", action="store_true", help="fresh seeds, sweeps, soak tests and QEMU; resumes an interrupted run"
     )
-    names = [stage.name for stage in stages(full=False)]
+    parser.add_argument("--failed", action="store_true", help="repeat only the failures of this suite's last run")
+    names = [stage.name for stage in stages("standard")]
     parser.add_argument(
         "--only",
         metavar="STAGE",
@@ -150,20 +168,48 @@ def main() -> int:
         "--strict-skips", action="store_true", help="fail on a skip that is not listed in tests/allowed_skips.py"
     )
     options = parser.parse_args()
+    suite = "bulk" if options.bulk else "full" if options.full else "extended" if options.extended else "standard"
     chosen = [
         stage
-        for stage in stages(options.full)
+        for stage in stages(suite)
         if (not options.only or stage.name in options.only)
         and (stage.quick or not options.quick)
         and (stage.name in EXTENDED_STAGES or not options.extended)
+        and (stage.name in BULK_STAGES or not options.bulk)
     ]
     if not chosen:
         parser.error("these options select no stage")
-    suite = "full" if options.full else "extended" if options.extended else "standard"
-    with resumable_directory(chosen) if options.full else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
-        outcomes = Runner(suite, Path(path), retry=options.again, strict_skips=options.strict_skips).run_stages(chosen)
+    failures = last_failures(suite) if options.failed else {}
+    if options.failed and not (chosen := [stage for stage in chosen if stage.name in failures]):
+        parser.error(f"--failed: {LAST_RESULTS / suite} records no failure of these stages")
+    resumable = suite in RESUMABLE and not options.failed
+    with resumable_directory(chosen) if resumable else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
+        outcomes = Runner(suite, Path(path), options.again, options.strict_skips, failures).run_stages(chosen)
+        save(suite, outcomes, keep_earlier=options.failed)
+    if resumable:
+        report_durations([test for outcome in outcomes for test in outcome.tests])
     report(outcomes)
     return 0 if all(outcome.ok for outcome in outcomes) else 1
+
+
+def save(suite: selection.Suite, outcomes: list[Outcome], *, keep_earlier: bool) -> None:
+    """Store the results of each stage, and the tests that `--failed` must repeat."""
+    for outcome in outcomes:
+        path = LAST_RESULTS / suite / f"{outcome.stage.name}.jsonl"
+        if not keep_earlier:
+            path.unlink(missing_ok=True)
+        results.append(path, outcome.tests)
+        path.with_suffix(".failed").unlink(missing_ok=True)
+        if not outcome.ok:
+            failed = [test for test in outcome.tests if test.outcome == "failed"] + outcome.forbidden_skips
+            names = [test.test for test in failed] if outcome.completed else []
+            path.with_suffix(".failed").write_bytes(msgspec.json.encode(names))
+
+
+def last_failures(suite: selection.Suite) -> dict[str, frozenset[str]]:
+    """Return the tests to repeat in each failed stage. An empty set stands for the whole stage."""
+    paths = (LAST_RESULTS / suite).glob("*.failed")
+    return {path.stem: frozenset(msgspec.json.decode(path.read_bytes())) for path in paths}
 
 
 @contextmanager
@@ -174,7 +220,7 @@ def resumable_directory(chosen: list[Stage]) -> Iterator[Path]:
     digest = hashlib.sha256(repr(chosen).encode())
     for path in sorted(filter(Path.is_file, files)):
         digest.update(bytes(path) + path.read_bytes())
-    directory = FULL_RUNS / digest.hexdigest()[:16]
+    directory = UNFINISHED_RUNS / digest.hexdigest()[:16]
     if directory.exists():
         print(f"== resuming an interrupted run; to start over, remove {directory}", flush=True)  # noqa: T201
     directory.mkdir(parents=True, exist_ok=True)
@@ -190,6 +236,8 @@ class Runner:
     directory: Path
     retry: bool
     strict_skips: bool = False
+    only: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    """The tests to repeat, by stage."""
 
     def run_stages(self, chosen: list[Stage]) -> list[Outcome]:
         for test in (test for stage in chosen for test in self._results(stage) if test.error):
@@ -221,20 +269,21 @@ class Runner:
         skips = [test for test in tests if test.outcome == "skipped" and self.strict_skips]
         forbidden = [test for test in skips if not allowed_skips.reason_for(test, full=self.suite == "full")]
         ok = bool(completed) and not failed and not forbidden
-        return Outcome(stage, ok, time.monotonic() - start, tests, retried, forbidden)
+        return Outcome(stage, ok, time.monotonic() - start, tests, retried, forbidden, bool(completed))
 
     def _results(self, stage: Stage) -> list[results.Result]:
         return list(results.read(self.directory / f"{stage.name}.jsonl").values())
 
     def _environment(self, stage: Stage) -> dict[str, str]:
-        full = self.suite == "full"
+        timeout = TEST_HANGS_S * (10 if self.suite in RESUMABLE else 1)
         return {
             **os.environ,
             results.FILE_VARIABLE: str(self.directory / f"{stage.name}.jsonl"),
             selection.PLAN_VARIABLE: "",
-            "PACEKEEPER_TEST_FULL": "1" if full else "",
+            "PACEKEEPER_TEST_FULL": "1" if self.suite == "full" else "",
+            "PACEKEEPER_TEST_BULK": "1" if self.suite == "bulk" else "",
             "PACEKEEPER_KEPT_INPUTS": str(self.directory / "inputs"),
-            "PYTEST_ADDOPTS": f"{os.environ.get('PYTEST_ADDOPTS', '')} --timeout={TEST_HANGS_S * (10 if full else 1)}",
+            "PYTEST_ADDOPTS": f"{os.environ.get('PYTEST_ADDOPTS', '')} --timeout={timeout}",
             "PYTHONDONTWRITEBYTECODE": "",  # hundreds of processes would each compile what they import
         }
 
@@ -251,6 +300,7 @@ class Runner:
             last_skipped=skipped,
             changed=turns.changed_paths(ROOT),
             turn=turns.turn(ROOT),
+            only=self.only.get(stage.name) or None,
         )
         path = self.directory / f"{stage.name}.plan"
         path.write_bytes(msgspec.json.encode(plan))
@@ -341,6 +391,17 @@ def report(outcomes: list[Outcome]) -> None:
     passed = sum(test.outcome == "passed" for test in tests)
     lines.append(f"{passed} passed, {max(len(failed), sum(not each.ok for each in outcomes))} failed")
     print("\n".join(lines))  # noqa: T201
+
+
+def report_durations(tests: list[results.Result]) -> None:
+    """List the test files that used the most CPU time."""
+    elapsed, cpu = Counter(), Counter()
+    for test in tests:
+        for name in ("all files", test.test.partition("::")[0]):
+            elapsed[name] += test.seconds
+            cpu[name] += test.cpu_seconds
+    lines = [f"{seconds:8.0f}{elapsed[name]:10.0f}  {name}" for name, seconds in cpu.most_common(SLOWEST_FILES + 1)]
+    print("\n== durations in seconds", "     CPU   elapsed", *lines, sep="\n")  # noqa: T201
 
 
 def _skips_by_file(skips: list[results.Result]) -> list[str]:

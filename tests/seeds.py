@@ -1,4 +1,4 @@
-"""Seeds for randomised tests. Ordinary runs use fixed seeds, while `./run test --full` draws and prints new ones."""
+"""Seeds for randomised tests. Ordinary runs use fixed seeds, while `./run test --bulk` draws and prints new ones."""
 
 from __future__ import annotations
 
@@ -8,12 +8,15 @@ from collections.abc import Callable
 from random import SystemRandom
 
 FULL = bool(os.environ.get("PACEKEEPER_TEST_FULL"))
+"""Whether `./run test --full` is running."""
+BULK = bool(os.environ.get("PACEKEEPER_TEST_BULK"))
+"""Whether `./run test --bulk` is running, with fresh seeds and large counts."""
 ORDINARY = 1000
 
 
 def first_seed(what: str) -> int:
     """Return the first seed. `what` labels it in the output."""
-    if not FULL:
+    if not BULK:
         return ORDINARY
     first = SystemRandom().randrange(10**9)
     sys.stderr.write(f"the first seed of {what} is {first}\n")

@@ -1,5 +1,7 @@
-"""Decides which tests belong to `./run test`, and to its options `--quick`, `--extended` and `--full`."""
+"""Decides which tests belong to `./run test`, and to its options `--quick`, `--extended`, `--full` and `--bulk`."""
 
+from functools import cache
+from itertools import chain
 from pathlib import Path
 from typing import Literal, Self
 
@@ -9,7 +11,7 @@ import pytest
 from tests import turns
 
 PLAN_VARIABLE = "PACEKEEPER_TEST_PLAN"
-Suite = Literal["standard", "extended", "full"]
+Suite = Literal["standard", "extended", "full", "bulk"]
 
 SLOW = (
     "conformance", "lab", "simulation", "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py",
@@ -65,6 +67,8 @@ MEDIUM = (
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
 ALWAYS = ("lab/test_written_inputs.py",)
 """Tests that check the output of whichever tests ran before them."""
+SEED_NAMES = {"BULK", "first_seed", "try_seeds"}
+"""`--bulk` runs each test module that imports one of these names from tests/seeds.py."""
 
 
 class Plan(msgspec.Struct, frozen=True):
@@ -79,6 +83,8 @@ class Plan(msgspec.Struct, frozen=True):
     """The tests whose last run was a skip, with its time."""
     changed: list[str]
     turn: int
+    only: frozenset[str] | None = None
+    """The tests and files to repeat, instead of the suite's usual selection."""
 
     @classmethod
     def read(cls, path: Path) -> Self:
@@ -97,8 +103,13 @@ def is_slow(item: pytest.Item) -> bool:
 
 def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
     """Return the tests of the plan's suite."""
+    items = [item for item in items if item.nodeid not in plan.finished]
+    if plan.only is not None:
+        return [item for item in items if {item.nodeid, item.nodeid.partition("::")[0]} & plan.only]
+    if plan.suite == "bulk":
+        return [item for item in items if _smallest_suite(item) == "bulk" or _is_randomised(item)]
     if plan.suite == "full":
-        return [item for item in items if item.nodeid not in plan.finished]
+        return [item for item in items if _smallest_suite(item) != "bulk"]
     items = [item for item in items if _smallest_suite(item) == plan.suite or _is_listed(item, ALWAYS)]
     long = {
         item: turns.Long(
@@ -112,12 +123,29 @@ def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
     others = [test for test in long.values() if test.name not in plan.last_skipped]
     batch = turns.choose(others, plan.changed, plan.turn, plan.long_s, plan.last_passed)
     batch |= turns.choose(skipped, plan.changed, plan.turn, plan.long_s, plan.last_skipped)
-    return [item for item in items if item not in long or item.nodeid in batch]
+    # A test with an unmatched path fails in its setup. It is selected out of turn, so that the next run reports it.
+    return [item for item in items if item not in long or item.nodeid in batch or unmatched_watches(item)]
+
+
+def unmatched_watches(item: pytest.Item) -> list[str]:
+    """Return the prefixes in a test's `watches` that match no path in the checkout."""
+    prefixes = [prefix for marker in item.iter_markers("long") for prefix in marker.kwargs.get("watches", ())]
+    return [prefix for prefix in prefixes if not _matches_a_file(item.config.rootpath, prefix)]
+
+
+@cache
+def _matches_a_file(root: Path, prefix: str) -> bool:
+    paths = chain(root.glob(f"{prefix}*"), root.glob(f"{prefix}*/**/*"))
+    return any(path.is_file() and path.suffix != ".pyc" for path in paths)  # a renamed package leaves its bytecode
+
+
+def _is_randomised(item: pytest.Item) -> bool:
+    return bool(item.get_closest_marker("hypothesis") or SEED_NAMES & vars(item.module).keys())
 
 
 def _smallest_suite(item: pytest.Item) -> Suite:
     if item.get_closest_marker("emulated"):
-        return "full"
+        return "bulk"
     if item.get_closest_marker("long") or (is_slow(item) and not _is_listed(item, STANDARD)):
         return "extended"
     return "standard"

@@ -87,12 +87,12 @@ BARE: Mapping[str, str | None] = {
 
 def unavailable() -> str:
     """Return the reason why this host cannot boot systemd nodes, or an empty string if it can."""
-    if not (SYSTEMD.exists() and BUS.exists() and _own_cgroup()):
+    if not (SYSTEMD.exists() and BUS.exists() and own_cgroup()):
         return "needs systemd, dbus and a mounted cgroup v2 hierarchy"
     return available()
 
 
-def _own_cgroup() -> Path | None:
+def own_cgroup() -> Path | None:
     """Return this process's directory in the cgroup v2 hierarchy, which may be mounted alone or beside v1."""
     mounts = [line.split() for line in Path("/proc/self/mounts").read_text(errors="replace").splitlines()]
     path = Path("/proc/self/cgroup").read_text(encoding="utf-8").rpartition("0::/")[2].strip()
@@ -183,7 +183,7 @@ class SystemdNode(Node):
     @cached_property
     def _cgroup(self) -> Path:
         """The node's own cgroup. If nodes shared one, systemd would confuse their units of the same name."""
-        parent = _own_cgroup()
+        parent = own_cgroup()
         if parent is None:
             raise LabError(f"cannot boot {self.name}: no cgroup v2 hierarchy is mounted")
         return parent / f"{self.directory.parent.name}-{self.name}"

@@ -29,10 +29,10 @@ from tests.differential.generate import generate
 from tests.differential.search import compare, describe, disagreement
 from tests.differential.shrink import shrink
 from tests.differential.versions import forgive, version_difference, with_newer_default
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 from tests.transcripts.pengine.clusters import read
 
-DOCUMENTS = 3000 if FULL else 100
+DOCUMENTS = 3000 if BULK else 100
 KINDS: dict[str, Callable[[int], bytes]] = {
     "basic": lambda seed: generate(seed, basic=True),
     "all features": generate,
@@ -66,7 +66,7 @@ def report(seed: int, kind: str, parts: list[str], peer: Decision, ours: Decisio
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 @needs_peer
 @pytest.mark.parametrize("kind", KINDS)
 def test_random_documents_match_pacemaker(kind: str, tmp_path: Path) -> None:

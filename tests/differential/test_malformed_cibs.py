@@ -18,9 +18,9 @@ from pengine import limits
 from tests.differential.decisions import Refused, ask_ours
 from tests.differential.generate import generate
 from tests.differential.odd import spoil
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 
-DOCUMENTS = 2000 if FULL else 40
+DOCUMENTS = 2000 if BULK else 40
 SECONDS_MAX = 600
 MEMORY_MAX = 1 << 30
 REFUSALS = ("our exit status 65", "our exit status 78", "our exit status 76")

@@ -18,11 +18,11 @@ from cib.tree.schema_versions import schema_names
 from cib.tree.xml import Element, parse_cib, serialise
 from cib.values.validation_reports import Report
 from tests.differential.schema_documents import has_deep_rules, mutant, valid_document
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 
 PEER = shutil.which("crm_verify")
 GRAMMARS = Path(os.environ.get("PCMK_schema_directory", "/usr/share/pacemaker"))  # noqa: SIM112 - Pacemaker's name
-MUTANTS = 2500 if FULL else 120
+MUTANTS = 2500 if BULK else 120
 VERSIONS = [name for name in schema_names() if name != "none" and (GRAMMARS / f"{name}.rng").is_file()]
 """Those that the installed Pacemaker knows."""
 PATIENCE_S = 60
@@ -62,7 +62,7 @@ def test_generated_documents_are_valid_for_pacemaker(version: str, tmp_path: Pat
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_mutated_documents_get_the_same_verdict(tmp_path: Path) -> None:
     verdicts, seed = Counter[bool](), first_seed("mutants")
     while verdicts.total() < MUTANTS:

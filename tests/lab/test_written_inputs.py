@@ -7,10 +7,10 @@ import pytest
 
 from tests.differential.decisions import PEER
 from tests.lab.kept_inputs import KeptInputs, compare
-from tests.seeds import FULL
+from tests.seeds import BULK, FULL
 
 pytestmark = pytest.mark.lab
-MOST = None if FULL else 250
+MOST = None if BULK else 750 if FULL else 250
 """How many to compare: the inputs of many tests are alike, and only distinct ones are kept."""
 
 

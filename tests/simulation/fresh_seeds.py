@@ -1,4 +1,4 @@
-"""Runs the fresh seeds of `./run test --full`, so that an interrupted run keeps the seeds that it has finished."""
+"""Runs the fresh seeds of `./run test --bulk`, so that an interrupted run keeps the seeds that it has finished."""
 
 import os
 from pathlib import Path
@@ -9,9 +9,14 @@ from tests.results import FILE_VARIABLE
 JOBS = os.cpu_count() or 2
 
 
-def run_fresh(name, count, among):
-    """Return the results of `count` random seeds from a range. They are recorded beside the stage's results."""
+def record_file(name):
+    """Return a path beside the stage's results, or None outside `./run test`."""
     stage_results = os.environ.get(FILE_VARIABLE)
-    record = Path(stage_results).with_name(f"seeds-{name}.jsonl") if stage_results else None
+    return Path(stage_results).with_name(f"{name}.jsonl") if stage_results else None
+
+
+def run_fresh(name, count, among):
+    """Return the results of `count` random seeds from a range."""
+    record = record_file(f"seeds-{name}")
     finished = recorded(record) if record else []
     return finished + run_many(fresh(count - len(finished), among), JOBS, None, record)

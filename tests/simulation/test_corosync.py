@@ -13,7 +13,7 @@ from lab.simulator.network import Network
 from lab.simulator.runner import run_seed
 from lab.simulator.scenario import ON_COROSYNC, CorosyncConf, make, names
 from lab.simulator.world import World
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.simulation.fresh_seeds import JOBS, run_fresh
 
 pytestmark = pytest.mark.simulation
@@ -31,7 +31,7 @@ def test_a_seed_satisfies_all_invariants(number):
 )
 @pytest.mark.timeout(0)
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
-    results = run_fresh("corosync", 2000, ON_COROSYNC) if FULL else run_many(ON_COROSYNC[4:100], JOBS, None)
+    results = run_fresh("corosync", 2000, ON_COROSYNC) if BULK else run_many(ON_COROSYNC[4:100], JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
 

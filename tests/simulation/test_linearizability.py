@@ -5,7 +5,7 @@ import pytest
 from lab.simulator.__main__ import failures, run_many, summary, unreached
 from lab.simulator.checks.linearizability import Read, Write, wrong_reads, wrong_writes
 from lab.simulator.scenario import LINEARIZABILITY_SEEDS
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.simulation.fresh_seeds import JOBS, run_fresh
 
 pytestmark = pytest.mark.simulation
@@ -62,6 +62,6 @@ def test_reads_are_checked_against_earlier_reads_and_own_writes(reads, words):
 @pytest.mark.timeout(0)
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
     seeds = LINEARIZABILITY_SEEDS
-    results = run_fresh("histories", 300, seeds) if FULL else run_many(seeds[:20], JOBS, None)
+    results = run_fresh("histories", 300, seeds) if BULK else run_many(seeds[:20], JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)

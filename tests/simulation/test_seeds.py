@@ -20,7 +20,7 @@ from lab.simulator.scenario import (
     make,
 )
 from tests.results import FILE_VARIABLE
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.simulation.fresh_seeds import JOBS, run_fresh
 
 pytestmark = pytest.mark.simulation
@@ -34,7 +34,7 @@ ORDINARY_SEEDS = (
     *range(FIRST_WITH_COINCIDENCES, FIRST_WITH_COINCIDENCES + 7),
 )
 """Some of each kind."""
-FULL_SEEDS = 10_000
+BULK_SEEDS = 10_000
 REGRESSIONS = [int(line.split("#")[0]) for line in (Path(__file__).parent / "regressions.txt").read_text().splitlines()]
 NEWEST = 10
 """So many of them are in every run. The others' faults have tests of their own, and they run in turn."""
@@ -49,8 +49,8 @@ def test_a_regression_seed_satisfies_all_invariants(seed: int) -> None:
 
 @pytest.mark.timeout(0)
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
-    """The same ones in every ordinary run; with `--full`, and by `python -m lab.simulator`, fresh ones."""
-    results = run_fresh("plain", FULL_SEEDS, range(SEEDS)) if FULL else run_many(ORDINARY_SEEDS, JOBS, None)
+    """The same ones in every ordinary run; with `--bulk`, and by `python -m lab.simulator`, fresh ones."""
+    results = run_fresh("plain", BULK_SEEDS, range(SEEDS)) if BULK else run_many(ORDINARY_SEEDS, JOBS, None)
     sys.stderr.write(summary(results))
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
@@ -59,12 +59,12 @@ def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
 @pytest.mark.timeout(0)
 def test_combined_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
     seeds = [COMBINED[each] for each in (4, 11, 12, 14, 29, 57)]
-    results = run_fresh("combined", FULL_SEEDS // 20, COMBINED) if FULL else run_many(seeds, JOBS, None)
+    results = run_fresh("combined", BULK_SEEDS // 20, COMBINED) if BULK else run_many(seeds, JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
 
 
-def test_an_interrupted_full_run_keeps_its_finished_seeds(tmp_path, monkeypatch) -> None:
+def test_an_interrupted_bulk_run_keeps_its_finished_seeds(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv(FILE_VARIABLE, str(tmp_path / "simulation.jsonl"))
     run_fresh("plain", 1, range(7, 8))
     assert [result.seed for result in run_fresh("plain", 2, range(8, 9))] == [7, 8]

@@ -43,7 +43,7 @@ def harms(case: Case) -> set[Harm]:
 
 def sweep(*arguments: object) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "lab.sweep", *map(str, arguments)]
-    return subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, timeout=900)
+    return subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, check=False)
 
 
 @pytest.mark.parametrize(

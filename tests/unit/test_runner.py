@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests import allowed_skips, run, selection
+from tests import allowed_skips, parallel_labs, run, selection
 
 HEADER = """
 import pathlib, pytest, time
@@ -20,13 +20,15 @@ def run_suite(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("PYTHONPATH", str(run.ROOT))
     monkeypatch.setattr(run, "ROOT", tmp_path)
+    monkeypatch.setattr(run, "LAST_RESULTS", tmp_path / "last")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.conftest\n")
 
-    def run_module(source, suite="standard", directory="results", options=(), strict_skips=False):
+    def run_module(source, suite="standard", directory="results", options=(), strict_skips=False, pytest=run.pytest):
         (tmp_path / "test_it.py").write_text(HEADER + source)
         (tmp_path / directory).mkdir(exist_ok=True)
-        stage = run.Stage("it", run.pytest(*options, "test_it.py"), True, 1, long_s=10)
-        (outcome,) = run.Runner(suite, tmp_path / directory, retry=True, strict_skips=strict_skips).run_stages([stage])
+        stage = run.Stage("it", pytest(*options, "test_it.py"), True, 1, long_s=10)
+        runner = run.Runner(suite, tmp_path / directory, True, strict_skips, run.last_failures(suite))
+        (outcome,) = runner.run_stages([stage])
         return outcome
 
     return run_module
@@ -148,6 +150,76 @@ def test_long(number):
     assert batches == [["long[1]"], ["long[1]", "long[2]"], ["long[3]"]]
 
 
+@pytest.mark.slow
+def test_the_bulk_suite_has_the_emulated_and_randomised_tests(run_suite):
+    source = """
+from hypothesis import given, strategies
+def test_scripted(): ...
+@given(strategies.none())
+def test_random(value): ...
+@pytest.mark.emulated
+def test_emulated(): ...
+"""
+    assert names(run_suite(source, "full").tests) == ["random", "scripted"]
+    assert names(run_suite(source, "bulk", "bulk").tests) == ["emulated", "random"]
+    assert run_suite("from tests.seeds import BULK\ndef test_seeds(): assert BULK", "bulk", "seeds").ok
+
+
+@pytest.mark.slow
+def test_only_the_failures_of_a_finished_run_are_repeated(run_suite):
+    source = "def test_a(): ...\ndef test_b(): assert not first_time()"
+    run.save("full", [run_suite(source, "full")], keep_earlier=False)
+    repeated = run_suite(source, "full", "repeated")
+    assert (repeated.ok, names(repeated.tests)) == (True, ["b"])
+    run.save("full", [repeated], keep_earlier=True)
+    assert run.last_failures("full") == {}
+
+
+@pytest.mark.slow
+def test_a_watched_path_that_matches_nothing_fails_out_of_turn(run_suite, tmp_path):
+    (tmp_path / "renamed").mkdir()
+    (tmp_path / "renamed/module.pyc").touch()
+    source = """
+@pytest.mark.long(seconds=7, watches=("pytest.i",))
+def test_a(): ...
+@pytest.mark.long(seconds=7, watches=("renamed/",))
+def test_b(): ...
+"""
+    matched, unmatched = run_suite(source, "extended").tests
+    assert matched.outcome == "passed"
+    assert "match no file: renamed/" in unmatched.error
+
+
+@pytest.mark.slow
+def test_labs_start_longest_first_and_record_their_cpu_time(run_suite):
+    source = """
+import subprocess, sys
+@pytest.fixture(scope="module")
+def cluster(): ...
+def test_short():
+    subprocess.run([sys.executable, "-c", "import time\\nwhile time.process_time() < 0.2: pass"])
+@pytest.mark.long(seconds=30)
+def test_alone(): ...
+@pytest.mark.long(seconds=20)
+@pytest.mark.parametrize("number", [1, 2])
+def test_shared(cluster, number): ...
+"""
+    tests = run_suite(source, "full", options=("-n", "1"), pytest=run.pytest_labs).tests
+    assert [test.test.partition("::test_")[2] for test in tests] == ["shared[1]", "shared[2]", "alone", "short"]
+    assert tests[-1].cpu_seconds > 0.15
+
+
+def test_more_labs_than_cpus_start_only_when_cpu_time_is_free(tmp_path, monkeypatch):
+    samples = [1.0, 0.95, 0.3]
+    monkeypatch.setattr(parallel_labs, "busy_share", lambda: samples.pop(0))
+    with parallel_labs.admitted(tmp_path, cpus=2), parallel_labs.admitted(tmp_path, cpus=2):
+        assert len(samples) == 3
+        with parallel_labs.admitted(tmp_path, cpus=2):
+            assert samples == []
+    with parallel_labs.admitted(tmp_path, cpus=1):
+        pass
+
+
 def test_the_tests_with_allowed_skips_exist():
     paths = [run.ROOT / "tests" / test.partition("::")[0] for each in allowed_skips.ALLOWED for test in each.tests]
     assert [path for path in paths if not path.exists()] == []
@@ -155,7 +227,7 @@ def test_the_tests_with_allowed_skips_exist():
 
 def test_a_full_run_is_resumed_only_on_unchanged_code(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "ROOT", tmp_path)
-    monkeypatch.setattr(run, "FULL_RUNS", tmp_path / "build")
+    monkeypatch.setattr(run, "UNFINISHED_RUNS", tmp_path / "build")
     source = tmp_path / "cib/a.py"
     source.parent.mkdir()
     source.write_text("one")

@@ -9,7 +9,7 @@ from lab.namespaces.node import WaitTimeout
 from lab.postgresql import soak
 from lab.postgresql.cluster import Database, cluster, missing
 from lab.postgresql.faults import KINDS
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(missing()), reason=missing())]
 
@@ -21,7 +21,7 @@ WATCHED = ("ocf/postgres", "lab/postgresql/")
 @pytest.mark.parametrize("count", [2, 3])
 def test_the_database_survives_random_faults(count):
     """In an ordinary run, the two cluster sizes share one fault of each kind."""
-    rounds = soak.plan(first_seed("the PostgreSQL soak"), 200 if FULL else len(KINDS))[count % 2 :: 2]
+    rounds = soak.plan(first_seed("the PostgreSQL soak"), 200 if BULK else len(KINDS))[count % 2 :: 2]
     with cluster(count) as lab, closing(Database(lab)) as database:
         database.create()
         outcomes = list(soak.run(database, rounds))

@@ -23,7 +23,7 @@ from lab.namespaces.lab import CLIENT_ADDRESS, boottime
 from lab.namespaces.networkd_node import SECOND_NETWORK, NetworkdNode
 from lab.namespaces.recovery_checks import ALARMS
 from tests.lab.debian_site import Site, join_line, machines
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(0)]
 
@@ -163,7 +163,7 @@ def wait_for_recovery(site: Site, infrastructure: Infrastructure) -> None:
 @pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
 def test_every_service_returns_without_a_command(engine: str, count: int) -> None:
     first = first_seed("the power losses")
-    seeds = os.environ.get("PACEKEEPER_POWER_LOSS_SEEDS", "").split() or range(first, first + (8 if FULL else 2))
+    seeds = os.environ.get("PACEKEEPER_POWER_LOSS_SEEDS", "").split() or range(first, first + (8 if BULK else 2))
     packages = ["dnsmasq-base", *(["corosync"] if engine == "corosync" else [])]
     with machines(count, packages=packages, units=UNITS, kind=NetworkdNode) as site:
         site.install()

@@ -8,11 +8,11 @@ from lab.namespaces import containers, corosync
 from lab.soak.cluster import ADDRESS, PLACE, Site, lacking
 from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
 from lab.soak.runner import Soak
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 
 pytestmark = pytest.mark.lab
 
-MINUTES = 10.0 if FULL else 0.4
+MINUTES = 10.0 if BULK else 0.4
 FORGET = f"""
 from lab.soak.postgres import PostgresSession
 PostgresSession("{ADDRESS}", 10).query("delete from rows where number = 7")

@@ -9,9 +9,9 @@ from cib.document import Document
 from pengine.graph import RSC_OP, Graph
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
-CONFIGURATIONS = 5_000 if FULL else 400
+CONFIGURATIONS = 5_000 if BULK else 400
 NAMES = "abcde"
 NOW = 1_800_000_000
 HEAD = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from cib.tree.xml import parse_xml
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 from tests.unit.crmsh.configuration.test_apply import Site
 
 PRIMITIVE_PARTS = (
@@ -92,4 +92,4 @@ def test_the_result_depends_only_on_the_last_file(tmp_path: Path) -> None:
         site.matches(last)
         return 1
 
-    try_seeds(case, 300 if FULL else 24)
+    try_seeds(case, 300 if BULK else 24)

@@ -16,10 +16,10 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import partial_status
 from manage.status.reader import read_status
 from manage.status.resource_location import find_views
-from tests.seeds import FULL, first_seed
+from tests.seeds import BULK, first_seed
 from tests.unit.crmsh.samples import TWO_NODES
 
-SESSIONS = 2000 if FULL else 60
+SESSIONS = 2000 if BULK else 60
 NAMES = [f"{kind}{number}" for kind in "pgct" for number in range(4 if kind == "p" else 2)]
 
 

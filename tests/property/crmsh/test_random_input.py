@@ -19,10 +19,10 @@ from crmsh.shell.completion import complete_line
 from manage.cib_backend import FileBackend
 from manage.language.keywords import USAGES
 from tests.property.crmsh.confined import confined
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.unit.crmsh.samples import TWO_NODES
 
-LINES = 100_000 if FULL else 5_000
+LINES = 100_000 if BULK else 5_000
 LINES_OF_A_SESSION = 25
 SEED = 20_261
 ODD = (
@@ -100,7 +100,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(7200 if FULL else 600)
+@pytest.mark.timeout(7200 if BULK else 600)
 def test_no_input_line_causes_an_internal_error(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lines = Lines(SEED)
     past: list[str] = []

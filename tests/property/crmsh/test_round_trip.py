@@ -18,10 +18,10 @@ from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy
 from tests.differential.generate import generate
 from tests.differential.schema_documents import valid_document
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.unit.crmsh.shell import run
 
-SEEDS = range(3000 if FULL else 150)
+SEEDS = range(3000 if BULK else 150)
 EMPTY = (
     '<cib validate-with="{}" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes/><resources/>'
     "<constraints/></configuration><status/></cib>"
@@ -63,7 +63,7 @@ def all_of(data: str) -> list[Meaning]:
     return sorted(meaning(element, top=True) for element in tops)
 
 
-@pytest.mark.timeout(3600 if FULL else 300)
+@pytest.mark.timeout(3600 if BULK else 300)
 def test_show_output_loads_back_to_the_same_configuration(tmp_path: Path) -> None:
     cib, text = tmp_path / "cib.xml", tmp_path / "text"
     for seed in SEEDS:
@@ -121,7 +121,7 @@ def said(cib: Element) -> str:
     return to_canonical(root)
 
 
-@pytest.mark.timeout(3600 if FULL else 300)
+@pytest.mark.timeout(3600 if BULK else 300)
 def test_replacing_a_configuration_with_its_own_text_changes_nothing() -> None:
     for number, data in enumerate(random_documents()):
         for saved in (True, False):

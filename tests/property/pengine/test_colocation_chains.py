@@ -9,13 +9,13 @@ from pengine.unpack import unpack
 from tests.property.pengine.colocation_graphs import colocated_cluster
 from tests.property.pengine.test_incremental import NOW
 from tests.property.pengine.test_settled_resources import decision
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
-CLUSTERS = 3000 if FULL else 200
+CLUSTERS = 3000 if BULK else 200
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_cached_preferences_match_visiting_every_dependent(monkeypatch: pytest.MonkeyPatch) -> None:
     def saves_steps(seed: int) -> int:
         state = unpack(Document.from_bytes(colocated_cluster(seed)), as_run=seed % 2 == 0)

@@ -8,7 +8,7 @@ from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Syna
 from tests.property.pengine.generated_changes import DUMMY, Scenario, bundle, interruptions
 from tests.property.pengine.graph_invariants import Facts, actions_in_loops, predecessors, violations
 from tests.property.pengine.model_cluster import ModelCluster
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
 VM = f"primitive vm {DUMMY} meta allow-migrate=true\n"
 REMOTES = "primitive r1 ocf:pacemaker:remote\nprimitive r2 ocf:pacemaker:remote\n"
@@ -32,7 +32,7 @@ def test_generated_changes_keep_the_invariants() -> None:
             raise
         return sum(line.startswith("migrate_from vm") for line in scenario.cluster.log)
 
-    assert try_seeds(migrations, 1000 if FULL else 60) > 10
+    assert try_seeds(migrations, 1000 if BULK else 60) > 10
 
 
 def graph_of(*steps: str) -> Graph:

@@ -17,9 +17,9 @@ from pengine.unpack import LiveDocument, unpack
 from tests.differential.generate import generate
 from tests.differential.odd import spoil
 from tests.property.pengine.edits import Editor
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
-SEQUENCES = 600 if FULL else 40
+SEQUENCES = 600 if BULK else 40
 PATCHES = 12
 NOW = 1_700_000_000
 
@@ -107,7 +107,7 @@ def follow(seed: int) -> int:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_incremental_state_and_transition_match_a_full_parse() -> None:
     assert try_seeds(follow, SEQUENCES) > SEQUENCES * PATCHES * 0.9
 

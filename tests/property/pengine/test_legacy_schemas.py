@@ -23,9 +23,9 @@ from tests.differential.older_schema import rewrite, versions_for
 from tests.property.pengine.edits import Editor
 from tests.property.pengine.test_incremental import NOW, decided, differences, versioned
 from tests.property.pengine.test_successive import told
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
-SEQUENCES = 400 if FULL else 25
+SEQUENCES = 400 if BULK else 25
 PATCHES = 10
 _CLUSTER = (
     ("stonith_enabled", ("true", "false")),
@@ -138,6 +138,6 @@ def test_legacy_document_regressions(seed: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_patched_legacy_document_matches_a_full_run() -> None:
     assert try_seeds(follow, SEQUENCES) > SEQUENCES

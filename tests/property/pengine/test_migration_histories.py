@@ -16,11 +16,11 @@ from cib.values.parameter_digests import operation_digest
 from pengine.graph import RSC_OP, Action, Graph
 from pengine.scheduler import schedule
 from pengine.unpack import unpack_element
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.transcripts.pengine.clusters import NOW, read
 
 HOSTS = ("n1", "n2", "n3")
-SEEDS = range(3000 if FULL else 100)
+SEEDS = range(3000 if BULK else 100)
 
 
 class Hosts:

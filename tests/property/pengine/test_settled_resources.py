@@ -18,9 +18,9 @@ from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
 from tests.property.pengine.edits import Editor
 from tests.property.pengine.test_incremental import NOW, versioned
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
-CLUSTERS = 2000 if FULL else 60
+CLUSTERS = 2000 if BULK else 60
 STEPS = 8
 
 
@@ -147,6 +147,6 @@ def test_a_settled_unpromoted_group_lets_its_clone_complete_a_demotion() -> None
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_skipping_settled_resources_matches_a_full_run() -> None:
     assert try_seeds(lambda seed: settle(cluster(seed), seed), CLUSTERS) > CLUSTERS * 3

@@ -21,9 +21,9 @@ from tests.differential.generate import generate
 from tests.property.pengine.clones import add_clones
 from tests.property.pengine.test_incremental import NOW, versioned
 from tests.property.pengine.test_settled_resources import LEFT, LOST, MEMBER, calm, disturb, synapses
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 
-CLUSTERS = 2000 if FULL else 60
+CLUSTERS = 2000 if BULK else 60
 STEPS = 12
 
 
@@ -121,12 +121,12 @@ def test_regression_clusters(seed: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_clones_that_lose_a_node_match_a_full_run() -> None:
     assert try_seeds(partial(follow, cloned=True), CLUSTERS) > CLUSTERS
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_skipping_unchanged_resources_matches_a_full_run() -> None:
     assert try_seeds(follow, CLUSTERS) > CLUSTERS

@@ -14,10 +14,10 @@ from pengine.scheduler import schedule
 from pengine.simulation.graph_execution import simulate
 from pengine.unpack import LiveDocument, unpack
 from tests.property.pengine.test_successive import move_node, patch_to, told
-from tests.seeds import FULL, try_seeds
+from tests.seeds import BULK, try_seeds
 from tests.transcripts.pengine.clusters import NOW, build
 
-CLUSTERS = 300 if FULL else 10
+CLUSTERS = 300 if BULK else 10
 STEPS = 24
 DUMMY = "ocf:heartbeat:Dummy op monitor interval=10s"
 CONNECTION = "ocf:pacemaker:remote op monitor interval=10s"
@@ -102,6 +102,6 @@ def follow(seed: int) -> int:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(0 if FULL else 1200)
+@pytest.mark.timeout(0 if BULK else 1200)
 def test_incremental_run_with_remote_nodes_matches_a_full_run() -> None:
     assert try_seeds(follow, CLUSTERS) > CLUSTERS

@@ -9,10 +9,10 @@ from heartbeat.events import Persist
 from heartbeat.views.durable_state import DurableStateTracker
 from heartbeat.views.membership import Membership
 from heartbeat.views.membership_agreement import Agreement
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.unit.heartbeat.faults import live_through
 
-SEEDS = 2000 if FULL else 200
+SEEDS = 2000 if BULK else 200
 SEEDS_THAT_FAILED = (392, 575, 1149, 4990)
 """Rival proposers that kept each other's voters waiting; a slow disk that was taken for a refusal."""
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.seeds import FULL
+from tests.seeds import BULK
 from tests.unit.heartbeat.corosync.histories import live_through
 
-HISTORIES = 2000 if FULL else 25
+HISTORIES = 2000 if BULK else 25
 
 
 @pytest.mark.slow
