@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from cib.tree.xml import serialise
 from manage.configuration.working_copy import WorkingCopy
@@ -31,6 +32,10 @@ settings.register_profile(
     print_blob=True,  # allows a failed random example to be replayed
 )
 settings.load_profile("pacekeeper")
+if not BULK:
+    # Hypothesis parses all imported sources for constants to use as examples, and has no setting for that. It takes
+    # many seconds, and makes a test's examples depend on which other tests were collected.
+    providers.is_local_module_file = lambda _path: False
 
 COPIES_LOOKED_AT = 20
 """The number of most recent working copies that are checked after each test."""
@@ -48,6 +53,15 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo) -> None:
     if call.excinfo is not None and not results.is_retryable(call.excinfo.value, call.when):
         item.user_properties.append(results.NO_RETRY)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not import a test file from which the stage selects nothing."""
+    if (plan := os.environ.get(selection.PLAN_VARIABLE)) and collection_path.name.startswith("test_"):
+        file = os.path.relpath(collection_path, config.rootpath)
+        quick = config.getoption("markexpr") == selection.QUICK_MARKERS
+        return selection.omits_file(file, selection.Plan.read(Path(plan)).suite, quick=quick) or None
+    return None
 
 
 @pytest.hookimpl(wrapper=True)

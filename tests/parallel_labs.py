@@ -29,6 +29,17 @@ _GROUP = pytest.StashKey[str]()
 _ADMISSION = pytest.StashKey[ExitStack]()
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Collect in one worker at a time, so that only the first compiles the tests."""
+    with _locked(_run_directory() / "collection.lock"):
+        return (yield)
+
+
+def _run_directory() -> Path:
+    return Path(os.environ[results.FILE_VARIABLE]).parent
+
+
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]):
     yield
@@ -69,7 +80,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None):
     stash = item.session.stash
     if _ADMISSION not in stash:
         stash[_ADMISSION] = ExitStack()
-        stash[_ADMISSION].enter_context(admitted(Path(os.environ[results.FILE_VARIABLE]).parent, os.cpu_count() or 1))
+        stash[_ADMISSION].enter_context(admitted(_run_directory(), os.cpu_count() or 1))
     try:
         return (yield)
     finally:

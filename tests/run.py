@@ -126,7 +126,7 @@ def stages(suite: selection.Suite) -> list[Stage]:
         Stage("types", (str(BIN / "mypy"),), False, 4),
         Stage(
             "quick",
-            pytest_at_once("tests/unit", "tests/transcripts", "tests/guards", "-m", "not slow and not lab"),
+            pytest_at_once("tests/unit", "tests/transcripts", "tests/guards", "-m", selection.QUICK_MARKERS),
             True,
             2,
         ),

@@ -11,6 +11,7 @@ import pytest
 from tests import turns
 
 PLAN_VARIABLE = "PACEKEEPER_TEST_PLAN"
+QUICK_MARKERS = "not slow and not lab"
 Suite = Literal["standard", "extended", "full", "bulk"]
 
 SLOW = (
@@ -87,6 +88,7 @@ class Plan(msgspec.Struct, frozen=True):
     """The tests and files to repeat, instead of the suite's usual selection."""
 
     @classmethod
+    @cache
     def read(cls, path: Path) -> Self:
         return msgspec.json.decode(path.read_bytes(), type=cls)
 
@@ -99,6 +101,14 @@ def is_slow(item: pytest.Item) -> bool:
     """Return whether a test is slow, ignoring the marker that only moves a `MEDIUM` test to the slow stage."""
     marked = item.get_closest_marker("long") or any(not each.kwargs.get("medium") for each in item.iter_markers("slow"))
     return bool(marked) or _is_listed(item, SLOW) or "browser" in getattr(item, "fixturenames", ())
+
+
+def omits_file(file: str, suite: Suite, *, quick: bool) -> bool:
+    """Return whether the lists above exclude all tests of a file from a stage."""
+    name = file.removeprefix("tests/")
+    if quick:
+        return name.startswith(SLOW + MEDIUM)
+    return suite == "standard" and name.startswith(SLOW) and not name.startswith(STANDARD + ALWAYS)
 
 
 def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
