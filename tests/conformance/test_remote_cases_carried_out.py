@@ -18,10 +18,9 @@ from cib.requests import Request
 from cib.typed_views.status_view import remote_state
 from crmd.messages import ApplyCib
 from pengine.scheduler import Outcome
+from tests.conformance.recordings import SCHEDULER_INPUTS, needs_scheduler_cases
 from tests.conformance.staged_case import LIMIT_MS, POWER, StagedCase, configuration, placed, primitives
-from tests.conformance.test_scheduler import DATA
 
-CASES = DATA / "scheduler" / "xml"
 ALWAYS = ("remote-move", "whitebox-move", "bundle-promoted-location-3", "bundle-order-stop-on-remote")
 SHARES = 4
 LOSS_MS = 5000
@@ -38,7 +37,7 @@ _REMOTE = re.compile(r'<bundle |"remote-node"|type="remote"')
 
 pytestmark = [
     pytest.mark.conformance,
-    pytest.mark.skipif(not CASES.is_dir(), reason="the records are not beside the project"),
+    needs_scheduler_cases,
 ]
 
 
@@ -131,12 +130,14 @@ def carry_out(stage: StagedCase) -> None:
 
 @pytest.mark.parametrize("name", ALWAYS)
 def test_a_case_of_each_kind(name: str) -> None:
-    carry_out(StagedCase(configuration(CASES / f"{name}.xml")))
+    carry_out(StagedCase(configuration(SCHEDULER_INPUTS / f"{name}.xml")))
 
 
 def others() -> list[Path]:
     return [
-        path for path in sorted(CASES.glob("*.xml")) if path.stem not in ALWAYS and _REMOTE.search(path.read_text())
+        path
+        for path in sorted(SCHEDULER_INPUTS.glob("*.xml"))
+        if path.stem not in ALWAYS and _REMOTE.search(path.read_text())
     ]
 
 

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.conformance.recordings import SCHEDULER_INPUTS, needs_scheduler_cases
 from tests.conformance.resumed_case import ResumedCase, decided, recorded, with_containers_as_recorded
-from tests.conformance.test_remote_cases_carried_out import ALWAYS, CASES, others
+from tests.conformance.test_remote_cases_carried_out import ALWAYS, others
 
 _JOIN = "a guest that has booted joins without a history, and the decision after that takes another node of equal score"
 _BACK = "the fenced machine comes back, and resources without stickiness are spread anew"
@@ -38,7 +39,7 @@ SHARES = 2
 
 pytestmark = [
     pytest.mark.conformance,
-    pytest.mark.skipif(not CASES.is_dir(), reason="the records are not beside the project"),
+    needs_scheduler_cases,
 ]
 
 
@@ -59,7 +60,7 @@ def resume(path: Path) -> None:
 
 @pytest.mark.parametrize("name", ALWAYS)
 def test_a_case_of_each_kind(name: str) -> None:
-    resume(CASES / f"{name}.xml")
+    resume(SCHEDULER_INPUTS / f"{name}.xml")
 
 
 @pytest.mark.long(seconds=20, watches=("crmd/dc/remote/",))

@@ -134,7 +134,7 @@ def read_decision(text: str, graph: bytes) -> Decision:
             current = sections[_SECTIONS[line]]
         elif line.strip() and not line.startswith(_NOTICES):
             current.append(" ".join(line.split()))
-    actions, edges = _read_graph(graph)
+    actions, edges = read_graph(graph)
     return Decision(
         actions=actions,
         edges=edges,
@@ -150,29 +150,31 @@ def _plain_score(line: str) -> str:
     return re.sub(r"^\* (pcmk__)?\w+: ", "", line).removeprefix("* ")
 
 
-def _name(element: etree._Element) -> str:
+def action_name(element: etree._Element) -> str:
     """What identifies an action within one graph."""
     names = ("operation", "operation_key", "internal_operation_key", "on_node", "mode")
     return " ".join([str(element.tag), *(element.get(name) or "-" for name in names)])
 
 
-def _read_graph(graph: bytes) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def read_graph(graph: bytes) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the sorted actions and edges of a transition graph."""
     root = etree.fromstring(graph)
     names: dict[str, str] = {}
     actions: list[str] = []
     waiting: list[tuple[etree._Element, str]] = []
     for synapse in root.iter("synapse"):
         for action in synapse.iterfind("action_set/*"):
-            names[str(action.get("id"))] = _name(action)
-            facts = sorted(_facts(action, ""))
-            actions.append(f"{_name(action)} priority={synapse.get('priority', '0')} {' '.join(facts)}")
-            waiting += [(item, _name(action)) for item in synapse.iterfind("inputs/trigger/*")]
+            names[str(action.get("id"))] = action_name(action)
+            facts = sorted(element_facts(action))
+            actions.append(f"{action_name(action)} priority={synapse.get('priority', '0')} {' '.join(facts)}")
+            waiting += [(item, action_name(action)) for item in synapse.iterfind("inputs/trigger/*")]
     # What is waited for need not be in the graph; it is named nevertheless.
-    edges = {f"{names.get(str(first.get('id')), f'missing {_name(first)}')} -> {then}" for first, then in waiting}
+    edges = {f"{names.get(str(first.get('id')), f'missing {action_name(first)}')} -> {then}" for first, then in waiting}
     return tuple(sorted(actions)), tuple(sorted(edges))
 
 
-def _facts(element: etree._Element, path: str) -> list[str]:
+def element_facts(element: etree._Element, path: str = "") -> list[str]:
+    """Return the attributes of an element and its descendants as `path=value`."""
     facts = [
         f"{path}{name}={element.get(name)}"
         for name in map(str, element.attrib)
@@ -180,5 +182,5 @@ def _facts(element: etree._Element, path: str) -> list[str]:
     ]
     for child in element:
         inner = f"{path}{child.tag!s}"
-        facts += _facts(child, f"{inner}/") or [inner]
+        facts += element_facts(child, f"{inner}/") or [inner]
     return facts

@@ -13,7 +13,7 @@ from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Resource
-from tests.conformance.test_scheduler import DATA
+from tests.conformance.recordings import SCHEDULER_INPUTS, needs_scheduler_cases
 from tests.property.pengine.graph_invariants import Facts, actions_in_loops, violations
 
 NOW = 1_700_000_000
@@ -63,8 +63,8 @@ def findings(path: Path) -> list[str]:
 
 @pytest.mark.conformance
 @pytest.mark.timeout(300)
-@pytest.mark.skipif(not DATA.is_dir(), reason="the records are not beside the project")
+@needs_scheduler_cases
 def test_no_execution_order_violates_an_invariant() -> None:
-    paths = sorted((DATA / "scheduler" / "xml").glob("*.xml"))
+    paths = sorted(SCHEDULER_INPUTS.glob("*.xml"))
     assert paths
     assert {path.stem: found for path in paths if (found := findings(path))} == {}

@@ -18,17 +18,17 @@ from cib.document import Document
 from cib.schema import validate
 from cib.tree.xml import Element, RelaxNg, elements, name_of, serialise
 from cib.tree.xml import parse as parse_xml
+from tests.conformance.recordings import SCHEDULER_INPUTS, needs_scheduler_cases
 
-CASES = Path(__file__).parents[4] / "shared" / "conformance" / "scheduler" / "xml"
 GRAMMARS = Path(os.environ.get("PCMK_schema_directory", "/usr/share/pacemaker"))  # noqa: SIM112 - Pacemaker's name
 pytestmark = [
     pytest.mark.conformance,
-    pytest.mark.skipif(not CASES.is_dir(), reason="the conformance data are not beside the project"),
+    needs_scheduler_cases,
 ]
 
 
 def documents() -> list[Path]:
-    return sorted(CASES.glob("*.xml"))
+    return sorted(SCHEDULER_INPUTS.glob("*.xml"))
 
 
 def is_accepted(document: Document) -> bool:
