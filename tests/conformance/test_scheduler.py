@@ -13,6 +13,7 @@ MEANT = {
         "nothing but a clock could tell that the target's failed migrate_from and its stop belong to this journey and "
         "not to an earlier one: the guest is stopped on the target too before it is started",
     ),
+    "migrate-fail-5": (["summary", "exp", "scores"], "as in migrate-fail-4, the guest is stopped on the target again"),
     "migrate-fail-7": (
         ["summary", "exp"],
         "migrate_to failed and only the source was stopped since: the record starts the guest without a stop on the "
