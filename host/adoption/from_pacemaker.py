@@ -50,6 +50,7 @@ from host.adoption.config_conversion import (
     without_option,
 )
 from host.adoption.corosync_conf import Corosync, read_corosync_conf
+from host.adoption.option_names import use_option_names_of
 from host.adoption.preflight import KEEP, objections, offline_node_objections
 from host.install import system_setup
 from host.joining import node_service_control
@@ -354,7 +355,8 @@ def configuration_for_pacemaker(ours: Document, theirs: Document, *, is_marked: 
     if is_marked:
         requests.append(Request("modify", section="nodes", xml=pacemaker_maintenance.marking(ours)))
     apply_requests(document, [*requests, set_property("maintenance-mode", "true")])
-    return document
+    use_option_names_of(theirs.root.get("crm_feature_set", ""), document.root)
+    return Document(document.root)
 
 
 def _configuration(document: Document) -> bytes:
