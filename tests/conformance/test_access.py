@@ -1,14 +1,9 @@
-"""Random ACLs and requests give the same results as in Pacemaker.
-
-Skipped unless cibadmin from Pacemaker 2.1 is installed.
-"""
+"""Random ACLs and requests give the same results as in Pacemaker."""
 
 from __future__ import annotations
 
-import os
 import random
 import subprocess
-from functools import cache
 from pathlib import Path
 
 import pytest
@@ -19,8 +14,8 @@ from cib.errors import CibError
 from cib.operations import apply_requests, query
 from cib.requests import Request
 from cib.tree.xml import serialise
+from tests.pacemaker import PEER, needs_peer
 
-CIBADMIN = Path("/usr/sbin/cibadmin")
 CASES = 150
 KINDS = ("read", "write", "deny")
 PATHS = (
@@ -35,14 +30,6 @@ RESOURCES = (
     + PRIMITIVE.format("b", "", PAIR.format("b-r", "role", "1"))
 )  # fmt: skip
 CHANGED = RESOURCES.replace('value="1"', 'value="3"', 1)
-
-
-@cache
-def installed() -> bool:
-    if not CIBADMIN.exists():
-        return False
-    told = subprocess.run([CIBADMIN, "--version"], capture_output=True, text=True, check=False).stdout
-    return told.startswith("Pacemaker 2.1") and "Pacekeeper" not in told
 
 
 pytestmark = pytest.mark.conformance
@@ -81,16 +68,15 @@ def random_change(chance: random.Random) -> tuple[list[str], Request]:
     return [option, "-o", "resources", "-X", xml], Request(op, "resources", xml=xml.encode())  # type: ignore[arg-type]
 
 
-def theirs(path: Path, arguments: list[str]) -> subprocess.CompletedProcess[bytes]:
-    environment = {**os.environ, "CIB_file": str(path), "CIB_user": "u"}
-    return subprocess.run([CIBADMIN, *arguments], env=environment, capture_output=True, check=False)
+def theirs(path: Path, arguments: list[str]) -> subprocess.CompletedProcess[str]:
+    return PEER.run("cibadmin", *arguments, CIB_file=str(path), CIB_user="u")
 
 
 def configuration(data: bytes) -> bytes:
     return serialise(Document.from_bytes(data).root.find("configuration"))  # type: ignore[arg-type]
 
 
-@pytest.mark.skipif(not installed(), reason="cibadmin of Pacemaker 2.1 is not installed")
+@needs_peer
 def test_write_access_matches_pacemaker(tmp_path: Path) -> None:
     """Nothing is allowed here that is not allowed there. Who may read everything is allowed the same; others are told
     here of what they can't read as if it were not there (docs/design/cib.md)."""
@@ -121,7 +107,7 @@ def test_write_access_matches_pacemaker(tmp_path: Path) -> None:
     assert 0 < allowed < CASES
 
 
-@pytest.mark.skipif(not installed(), reason="cibadmin of Pacemaker 2.1 is not installed")
+@needs_peer
 def test_read_access_matches_pacemaker(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     for seed in range(CASES):
@@ -142,5 +128,5 @@ def seen_by(access: Access, document: Document) -> tuple[int, bytes]:
         return error.rc, b""
 
 
-def there_seen(there: subprocess.CompletedProcess[bytes]) -> bytes:
-    return b"" if there.returncode else Document.from_bytes(there.stdout).to_compact_bytes()
+def there_seen(there: subprocess.CompletedProcess[str]) -> bytes:
+    return b"" if there.returncode else Document.from_bytes(there.stdout.encode()).to_compact_bytes()

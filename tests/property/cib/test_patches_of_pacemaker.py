@@ -5,7 +5,6 @@ Needs the `crm_diff` of Pacemaker, any version from 2.1 on; 2.1 also writes the 
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -18,9 +17,9 @@ from cib.patches.pacemaker_diff import PacemakerComparison
 from cib.patches.patch import Patch
 from cib.patches.user_supplied import apply_input
 from cib.tree.xml import Element, elements, is_comment, parse
+from tests.pacemaker import INSTALLED, PEER, needs_peer
 
-CRM_DIFF = Path("/usr/sbin/crm_diff")
-pytestmark = pytest.mark.skipif(not CRM_DIFF.exists(), reason="Pacemaker's crm_diff is not installed")
+pytestmark = needs_peer
 slow_start = settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 
 NAMES = st.sampled_from(["primitive", "group", "nvpair"])
@@ -83,10 +82,10 @@ def _edit(draw: st.DrawFn, document: Document, identity: str, comments: bool) ->
         parent.insert(draw(st.integers(0, len(parent))), node)
 
 
-def peer(*options: str | Path) -> bytes:
-    done = subprocess.run([CRM_DIFF, *options], capture_output=True, check=False, timeout=120)
-    assert not done.stderr, done.stderr.decode()
-    return done.stdout
+def peer(*options: str | Path, pacemaker=PEER) -> bytes:
+    done = pacemaker.run("crm_diff", *options)
+    assert not done.stderr, done.stderr
+    return done.stdout.encode()
 
 
 def written(folder: Path, name: str, data: bytes) -> Path:
@@ -140,12 +139,13 @@ def expressible_pairs(draw: st.DrawFn) -> tuple[Document, Document]:
     return old, new
 
 
+@pytest.mark.skipif(not INSTALLED or INSTALLED.is_version_3, reason="only Pacemaker 2.1 writes the legacy format")
 @slow_start
 @given(expressible_pairs())
 def test_legacy_patches_apply(tmp_path: Path, documents: tuple[Document, Document]) -> None:
     old, new = documents
-    data = peer("-o", written(tmp_path, "old.xml", old.to_bytes()), "-n", written(tmp_path, "new.xml", new.to_bytes()))
-    if b'format="1"' not in data:
-        pytest.skip("this crm_diff writes the newer format only")
+    source, target = written(tmp_path, "old.xml", old.to_bytes()), written(tmp_path, "new.xml", new.to_bytes())
+    data = peer("-o", source, "-n", target, pacemaker=INSTALLED)
+    assert b'format="1"' in data
     apply_input(old, data, with_versions=True)
     assert old.to_bytes() == new.to_bytes()

@@ -6,21 +6,18 @@ Skipped if the test data or Pacemaker's schemas are missing.
 from __future__ import annotations
 
 import copy
-import os
 import random
 from collections.abc import Iterator
-from functools import cache
 from pathlib import Path
 
 import pytest
 
 from cib.document import Document
 from cib.schema import validate
-from cib.tree.xml import Element, RelaxNg, elements, name_of, serialise
-from cib.tree.xml import parse as parse_xml
+from cib.tree.xml import Element, elements, name_of, serialise
 from tests.conformance.recordings import SCHEDULER_INPUTS, needs_scheduler_cases
+from tests.pacemaker import PEER, needs_peer
 
-GRAMMARS = Path(os.environ.get("PCMK_schema_directory", "/usr/share/pacemaker"))  # noqa: SIM112 - Pacemaker's name
 pytestmark = [
     pytest.mark.conformance,
     needs_scheduler_cases,
@@ -35,17 +32,12 @@ def is_accepted(document: Document) -> bool:
     return not any(report.severity == "error" for report in validate(document))
 
 
-@cache
-def _grammar(path: Path) -> RelaxNg:
-    return RelaxNg(str(path))
-
-
 def verdict_of_pacemaker(document: Document) -> bool | None:
     """What the grammar that the document claims says; None where that grammar is not installed."""
-    path = GRAMMARS / f"{document.root.get('validate-with')}.rng"
+    path = PEER.schemas / f"{document.root.get('validate-with')}.rng"
     if not path.is_file():
         return None
-    return _grammar(path).accepts(parse_xml(serialise(document.root)))
+    return PEER.validates(serialise(document.root))
 
 
 def test_every_real_document_is_accepted() -> None:
@@ -93,7 +85,7 @@ def mutants(count: int, seed: int) -> Iterator[Mutant]:
         yield Mutant(chance.choice(small), chance)
 
 
-@pytest.mark.skipif(not GRAMMARS.is_dir(), reason="Pacemaker's grammars are not installed")
+@needs_peer
 def test_corrupted_documents_get_the_same_verdict_as_in_pacemaker() -> None:
     judged = {True: 0, False: 0}
     for mutant in mutants(600, seed=4):

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -14,6 +11,7 @@ from cib.schema import validate
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import Element, elements, name_of, parse_cib, serialise
 from cib.upgrade.upgrade_steps import NEWEST, Upgrade, upgrade
+from tests.pacemaker import PEER, needs_peer
 
 A = '<primitive id="a" class="lsb" type="x"/>'
 
@@ -227,16 +225,20 @@ def said(element: Element) -> tuple[object, ...]:
     return name_of(element), dict(element.attrib), [said(child) for child in elements(element)]
 
 
-@pytest.mark.skipif(shutil.which("cibadmin") is None, reason="Pacemaker is not installed")
-@pytest.mark.parametrize("old", [old for _, old, _ in CHANGES if old.get("validate-with", "") < "pacemaker-3"])
-def test_upgrade_matches_the_installed_pacemaker(tmp_path: Path, old: Element) -> None:
-    """Of those that every Pacemaker of today knows how to upgrade."""
+def is_comparable(name: str, old: Element) -> bool:
+    """Pacemaker 2.1 has no schema 4. Pacemaker 3 fails on a mistyped id-ref, and leaves a lifetime's rule unscored."""
+    if PEER and PEER.is_version_3:
+        return not name.startswith(("a set that stands for something else", "a lifetime"))
+    return old.get("validate-with", "") < "pacemaker-3"
+
+
+@needs_peer
+@pytest.mark.parametrize("old", [old for name, old, _ in CHANGES if is_comparable(name, old)])
+def test_upgrade_matches_pacemaker(tmp_path: Path, old: Element) -> None:
     path = tmp_path / "cib.xml"
     path.write_bytes(serialise(old))
-    subprocess.run(["cibadmin", "--upgrade", "--force"], env={**os.environ, "CIB_file": str(path)}, check=True)
+    PEER.run("cibadmin", "--upgrade", "--force", check=True, CIB_file=str(path))
     theirs = parse_cib(path.read_bytes())
-    if theirs.get("validate-with") == NEWEST:
-        pytest.skip("the installed Pacemaker goes on to the newest version")
     ours = upgraded(old).root
     found, expected = ours.find("configuration"), theirs.find("configuration")
     assert found is not None

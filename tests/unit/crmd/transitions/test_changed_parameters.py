@@ -1,6 +1,5 @@
 """The digests in the operation history determine whether a parameter change causes a restart or a reload."""
 
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -12,10 +11,10 @@ from cib.values.parameter_digests import digest_parameters
 from crmd.messages import ApplyCib
 from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, AgentTraits, Finished, Operation, OperationStatus
+from tests.pacemaker import PEER, needs_peer
 from tests.unit.crmd.daemon.test_cib_view import Held
 from tests.unit.crmd.stack import cib
 
-SIMULATE = Path("/usr/sbin/crm_simulate")
 TRAITS = AgentTraits(restart_parameters=("passwd", "config"), private_parameters=("passwd",))
 VALUES = {"config": "/etc/a.conf", "level": "1", "passwd": "secret"}
 
@@ -147,7 +146,7 @@ def test_reload_is_recorded_as_a_start(status: OperationStatus, operation: str) 
     assert (entry["operation"], entry["operation_key"]) == (operation, f"a_{operation}_0")
 
 
-@pytest.mark.skipif(not SIMULATE.exists(), reason="Pacemaker's tools are not installed")
+@needs_peer
 @pytest.mark.parametrize(
     ("name", "value", "outcome"), [("", "", ""), ("level", "2", "Reload"), ("config", "/etc/b.conf", "Restart")]
 )
@@ -155,14 +154,11 @@ def test_pacemaker_interprets_the_digests_correctly(tmp_path: Path, name: str, v
     controller = running(TRAITS)
     member = controller.controller(controller.acting_dc())
     document = Document.from_bytes(member.document.to_bytes())
-    for state in document.root.iter("node_state"):
-        state.set("in_ccm", "true")  # versions before 3.0 know no times here
-        state.set("crmd", "online")
     for pair in document.root.xpath(f"//primitive//nvpair[@name='{name}']"):
         pair.set("value", value)
     path = tmp_path / "cib.xml"
-    path.write_bytes(document.to_bytes())
-    done = subprocess.run([SIMULATE, "-R", "-x", path], capture_output=True, text=True, check=True)
+    path.write_bytes(PEER.convert(document.to_bytes()))
+    done = PEER.run("crm_simulate", "-R", "-x", path, check=True)
     assert "Online: [ n1 n2 ]" in done.stdout
     actions = [line for line in done.stdout.splitlines() if line.strip().startswith("* Re")]
     assert [line.split()[1] for line in actions if " a " in line and "Resource action" not in line] == (

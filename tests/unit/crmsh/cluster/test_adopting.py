@@ -13,12 +13,13 @@ from cib.property_requests import set_property
 from cib.requests import Request
 from cib.status import set_transient_attribute
 from cib.values.other_manager_attribute import OTHER_MANAGER, from_text
+from cib.values.parameter_digests import FEATURE_SET
 from crmsh.levels.framework.confirmations import require_live_cib
 from crmsh.shell.dry_run_backend import DryRunBackend
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
 from host.adoption import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
-from host.adoption.config_conversion import our_authkeys, our_cib, our_ha_cf
+from host.adoption.config_conversion import options_of, our_authkeys, our_cib, our_ha_cf
 from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.from_pacemaker import configuration_for_pacemaker
 from host.adoption.pacemaker_procedure import summarize
@@ -32,6 +33,7 @@ from manage.cib_backend import BackendError
 from manage.common.tool_error import Failure
 from manage.configuration.verify import verify_cib
 from manage.tickets import change, tickets
+from tests.pacemaker import PEER, needs_peer
 
 CONF = """\
 # as pcs writes it
@@ -149,6 +151,37 @@ def test_adopted_cib_starts_in_maintenance_and_keeps_agent_attributes():
     assert b'name="dc-version" value="2.1.5"' in back
     assert OTHER_MANAGER.encode() not in back
     assert b'<primitive id="db"' in back
+
+
+@pytest.mark.parametrize(
+    ("feature_set", "expected"),
+    [
+        ("3.20.0", {"stonith-timeout": "600s", "stonith-action": "off"}),
+        ("3.20.5", {"fencing-timeout": "600s", "stonith-timeout": "30s", "stonith-action": "off"}),
+    ],
+)
+def test_rollback_uses_option_names_that_pacemaker_knows(feature_set, expected):
+    pacemaker, ours = theirs(), Document.from_bytes(our_cib(theirs()))
+    pacemaker.root.set("crm_feature_set", feature_set)
+    options = {"stonith-timeout": "30s", "fencing-timeout": "600s", "stonith-action": "off"}
+    apply_requests(ours, [set_property(*option) for option in options.items()])
+    back = options_of(configuration_for_pacemaker(ours, pacemaker))
+    assert {name: value for name, value in back.items() if name in options} == expected
+
+
+@needs_peer
+def test_pacemaker_applies_the_configuration_after_a_rollback(tmp_path):
+    """Pacekeeper's newer feature set must not reach Pacemaker, which would then ignore all nodes and resources."""
+    path, sent = tmp_path / "cib.xml", tmp_path / "sent.xml"
+    path.write_text(PEER.run("cibadmin", "--empty", check=True).stdout)
+    ours = Document.from_bytes(our_cib(theirs()))
+    ours.root.set("crm_feature_set", FEATURE_SET)
+    apply_requests(ours, [set_property("fencing-enabled", "false")])
+    sent.write_bytes(configuration_for_pacemaker(ours, Document.from_bytes(path.read_bytes())).to_bytes())
+    PEER.run("cibadmin", "--replace", "--scope", "configuration", "--xml-file", sent, check=True, CIB_file=str(path))
+    status = PEER.run("crm_mon", "--inactive", "--output-as=xml", check=True, CIB_file=str(path)).stdout
+    assert '<resource id="db"' in status
+    assert 'stonith-enabled="false"' in status
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -15,6 +14,7 @@ from manage.cib_backend import FileBackend
 from manage.configuration.predicted_actions import plan_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
+from tests.pacemaker import PEER, needs_peer
 from tests.unit.crmsh.shell import Ran, run
 
 NODE = '<node_state id="{0}" uname="{0}" in_ccm="true" crmd="online" join="member" expected="member"/>'
@@ -91,10 +91,11 @@ def test_cloning_retargets_all_references_to_the_clone(cib: Path, cloning: str, 
     assert not any("n1" in each for each in starts)
 
 
-@pytest.mark.skipif(not Path("/usr/sbin/crm_verify").exists(), reason="Debian's pacemaker-cli-utils is not installed")
+@needs_peer
 def test_pacemaker_finds_no_invalid_constraint_after_cloning(cib: Path) -> None:
     configure(cib, "group g a b", *typed("g"), "location lb b 1: n1", "commit", "clone cl g")
-    done = subprocess.run(["/usr/sbin/crm_verify", "-x", str(cib)], capture_output=True, text=True, check=False)
+    cib.write_bytes(PEER.convert(cib.read_bytes()))
+    done = PEER.run("crm_verify", "-x", cib)
     assert done.returncode == 0, done.stderr
 
 

@@ -1,14 +1,12 @@
 """`crm_resource --get-parameter` prints the effective value, including one inherited from a clone or defaults."""
 
-import os
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from crmsh.tools import crm_resource
+from tests.pacemaker import PEER, needs_peer
 
-PACEMAKERS = Path("/usr/sbin/crm_resource")
 DUMMY = 'class="ocf" provider="heartbeat" type="Dummy"'
 
 
@@ -66,10 +64,9 @@ def test_effective_value_is_printed(words: str, value: str, capsys: pytest.Captu
     assert (code, capsys.readouterr().out.strip()) == (0 if value else 105, value)
 
 
-@pytest.mark.skipif(not PACEMAKERS.exists(), reason="needs Debian's pacemaker-cli-utils")
+@needs_peer
 def test_pacemaker_prints_the_same_value() -> None:
     def told(words: str) -> str:
-        command = [PACEMAKERS, "-r", *words.split()]
-        return subprocess.run(command, env=os.environ, capture_output=True, text=True, check=True).stdout.strip()
+        return PEER.run("crm_resource", "-r", *words.split()).stdout.strip()
 
     assert [(words, told(words)) for words, _ in ASKED] == ASKED
