@@ -7,9 +7,7 @@ notices in the score output.
 from __future__ import annotations
 
 import io
-import os
 import re
-import shutil
 import subprocess
 from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass
@@ -18,9 +16,8 @@ from pathlib import Path
 from lxml import etree
 
 from crmsh.tools import crm_simulate
+from tests.pacemaker import PEER
 
-PEER = shutil.which("crm_simulate", path="/usr/sbin:/usr/bin")
-"""Pacemaker's own crm_simulate, if it is installed."""
 _SECTIONS = {
     "Current cluster status:": "status",
     "Assignment Scores:": "scores",
@@ -31,10 +28,6 @@ _SECTIONS = {
 }
 _NOTICES = ("Using the original execution date", "Parameters to ", "Only 'private' parameters ", "notice: ")
 _IGNORED_ATTRIBUTES = frozenset({"crm_feature_set", "batch-limit"})
-_VERIFY = shutil.which("crm_verify", path="/usr/sbin:/usr/bin")
-_INVALID = "did not pass schema validation"
-_TIMEOUT_SECONDS = 300
-"""Some documents keep Pacemaker busy for hours; a loaded machine is not to look like that."""
 
 
 class Refused(Exception):
@@ -69,19 +62,11 @@ def ask_peer(document: bytes, scratch: Path) -> Decision:
     """Return what Pacemaker decides; raises Refused where it does not take the document."""
     assert PEER is not None
     source, graph = scratch / "peer.xml", scratch / "peer.graph"
-    source.write_bytes(document)
+    source.write_bytes(PEER.convert(document))
     graph.unlink(missing_ok=True)
-    environment = {**os.environ, "LC_ALL": "C", "TZ": "UTC", "CIB_shadow_dir": str(scratch)}
+    layout = [] if PEER.is_version_3 else ["--text-fancy"]
     try:
-        process = subprocess.run(
-            [PEER, "-x", str(source), "--text-fancy", "-sS", "-G", str(graph)],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            env=environment,
-            timeout=_TIMEOUT_SECONDS,
-            check=False,
-        )
+        process = PEER.run("crm_simulate", "-x", source, *layout, "-sS", "-G", graph, CIB_shadow_dir=str(scratch))
     except subprocess.TimeoutExpired:
         raise Refused("no answer") from None
     if process.returncode < 0:
@@ -89,28 +74,6 @@ def ask_peer(document: bytes, scratch: Path) -> Decision:
     if process.returncode not in (0, 1) or not graph.exists():
         raise Refused(f"exit status {process.returncode}", process.stdout[-300:] + process.stderr[-300:])
     return read_decision(process.stdout, graph.read_bytes())
-
-
-def check_validity(document: bytes, scratch: Path) -> None:
-    """Raise Refused where Pacemaker's crm_verify, if it is installed, finds the document against its schema."""
-    if _VERIFY is None:
-        return
-    source = scratch / "verified.xml"
-    source.write_bytes(document)
-    try:
-        process = subprocess.run(
-            [_VERIFY, "-V", "-x", str(source)],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            env={**os.environ, "LC_ALL": "C"},
-            timeout=_TIMEOUT_SECONDS,
-            check=False,
-        )
-    except subprocess.TimeoutExpired:
-        raise Refused("no answer") from None
-    if _INVALID in process.stdout + process.stderr:
-        raise Refused("not valid", process.stderr[-600:])
 
 
 def ask_ours(document: bytes, scratch: Path) -> Decision:

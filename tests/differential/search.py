@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from difflib import unified_diff
 from pathlib import Path
 
-from tests.differential.decisions import Decision, Refused, ask_ours, ask_peer, check_validity
+from tests.differential.decisions import Decision, Refused, ask_ours, ask_peer
 from tests.differential.generate import generate
 from tests.differential.shrink import shrink
-from tests.differential.versions import forgive, version_difference, with_newer_default
+from tests.differential.versions import normalise, version_difference, with_common_options
 
 _VERSION = "agree but for the version: "
 _HARMLESS = ("agree", "refused")
@@ -39,8 +39,9 @@ class Comparison:
 
 def compare(document: bytes, scratch: Path) -> Comparison:
     """Ask both; raises Refused where Pacemaker does not take the document."""
-    asked, answered = ask_peer(with_newer_default(document), scratch), ask_ours(document, scratch)
-    peer, ours = forgive(document, asked, answered)
+    document = with_common_options(document)
+    asked, answered = ask_peer(document, scratch), ask_ours(document, scratch)
+    peer, ours = normalise(asked, answered)
     parts = ours.differing(peer)
     return Comparison(parts, version_difference(document, peer, ours) if parts else "", peer, ours)
 
@@ -96,7 +97,6 @@ def _findings(tally: Counter[str]) -> int:
 def _one(seed: int, scratch: Path, options: argparse.Namespace) -> str:
     document = generate(seed, basic=options.basic)
     try:
-        check_validity(document, scratch)
         found = compare(document, scratch)
     except Refused as refusal:
         sys.stdout.write(f"seed {seed}: refused: {refusal}\n")

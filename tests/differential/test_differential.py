@@ -17,18 +17,17 @@ from lxml import etree
 
 from tests.differential.decisions import (
     PARTS,
-    PEER,
     Decision,
     Refused,
     ask_ours,
     ask_peer,
-    check_validity,
     read_decision,
 )
 from tests.differential.generate import generate
 from tests.differential.search import compare, describe, disagreement
 from tests.differential.shrink import shrink
-from tests.differential.versions import forgive, version_difference, with_newer_default
+from tests.differential.versions import normalise, version_difference
+from tests.pacemaker import PEER, needs_peer
 from tests.seeds import BULK, first_seed
 from tests.transcripts.pengine.clusters import read
 
@@ -43,16 +42,27 @@ OPTIONS = {"basic": "--basic ", "all features": ""}
 UNSORTED_PERCENT = {"basic": 0.2, "all features": 0.7}
 UNSORTED_BESIDE = {"basic": 1, "all features": 3}
 """How many documents in a hundred, and beside, may differ for reasons that are not known yet; it may only shrink."""
-EXCUSED_PERCENT = {"basic": 15, "all features": 25}
+EXCUSED_PERCENT = {"basic": 5, "all features": 8} if PEER and PEER.is_version_3 else {"basic": 15, "all features": 25}
 """How many may differ at most for what has another meaning since the installed version: a fault of ours makes more."""
 CASES = sorted((Path(__file__).parent / "cases").glob("*.xml"))
 KNOWN_SEEDS = {
     "basic": (1057, 1099, 2044, 2064, 2079, 2309, 2321, 2322, 3221, 3293, 991418, 700003158, 700003353),
-    "all features": (310000781, 310001188, 330001060),
+    "all features": (
+        103,
+        226,
+        271,
+        192359860,
+        192360037,
+        192360301,
+        192360412,
+        192362118,
+        192362710,
+        310000781,
+        310001188,
+        330001060,
+    ),
 }
 """Seeds of documents about which the two once disagreed, for our fault or for the version's."""
-
-needs_peer = pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
 
 
 @pytest.fixture(autouse=True)
@@ -120,8 +130,8 @@ def test_case_matches_pacemaker(path: Path, tmp_path: Path) -> None:
 
 @needs_peer
 @pytest.mark.parametrize("seed", range(12))
-def test_documents_are_valid(seed: int, tmp_path: Path) -> None:
-    check_validity(generate(seed), tmp_path)
+def test_documents_are_valid(seed: int) -> None:
+    assert PEER.validates(generate(seed))
 
 
 @needs_peer
@@ -154,11 +164,11 @@ colocation c-with-b 100000 c b
 
 
 @needs_peer
-def test_colocation_chain_scores_are_a_known_version_difference(tmp_path: Path) -> None:
+def test_colocation_chain_scores_differ_only_from_version_2(tmp_path: Path) -> None:
     found = compare(etree.tostring(read(CHAIN).root), tmp_path)
     assert "a allocation score on n1: 1" in found.ours.scores
-    assert "a allocation score on n1: 100" in found.peer.scores
-    assert found.version == "colocations that hang together"
+    assert bool(found.parts) != PEER.is_version_3
+    assert found.version == ("" if PEER.is_version_3 else "colocations that hang together")
 
 
 @needs_peer
@@ -171,60 +181,13 @@ def test_difference_without_a_newer_feature_is_not_excused(tmp_path: Path) -> No
     assert version_difference(document, found.peer, other) == ""
 
 
-BUNDLE_SEEDS = {
-    "the order of independent steps": 192359860,
-    "a container that is active on two nodes": 192360301,
-    "a container that is assigned again": 192360412,
-    "an order of replicas": 192362710,
-}
-MOVED_BUNDLE = """
-option stonith-enabled=false
-node n1
-node n2
-node n3
-xml resources <bundle id="b"><podman image="i" replicas="3"/><network control-port="3122"/>\
-<primitive id="p" class="ocf" provider="heartbeat" type="Dummy"/></bundle>
-xml constraints <rsc_location id="prefer" rsc="b" node="n1" score="INFINITY"/>
-history n2 b-podman-0 start 0 agent=ocf:heartbeat:podman
-history n3 b-podman-1 start 0 agent=ocf:heartbeat:podman
-history n1 b-podman-2 start 0 agent=ocf:heartbeat:podman
-"""
-"""Two containers are assigned again, and three instances start in order."""
-
-
 @needs_peer
-@pytest.mark.parametrize("case", [*BUNDLE_SEEDS, "several differences"])
-def test_known_bundle_difference_does_not_hide_a_defect(case: str, tmp_path: Path) -> None:
-    document = generate(BUNDLE_SEEDS[case]) if case in BUNDLE_SEEDS else etree.tostring(read(MOVED_BUNDLE).root)
-    peer, ours = ask_peer(with_newer_default(document), tmp_path), ask_ours(document, tmp_path)
-
-    def differing(decision: Decision) -> list[str]:
-        theirs, own = forgive(document, peer, decision)
-        return own.differing(theirs)
-
-    assert ours.differing(peer)
-    assert differing(ours) == []
-    shared = next(edge for edge in ours.edges if edge in peer.edges)
-    reverse = " -> ".join(reversed(shared.split(" -> ")))
-    defects = (
-        replace(ours, edges=tuple(edge for edge in ours.edges if edge != shared)),
-        replace(ours, edges=tuple(sorted((*ours.edges, reverse)))),
-        replace(ours, steps=ours.steps[1:]),
-        replace(ours, scores=(*ours.scores, "b1-podman-0 allocation score on n1: 12345")),
-    )
-    assert all(map(differing, defects))
-
-
-@needs_peer
-@pytest.mark.parametrize(
-    ("seed", "rule"),
-    [
-        (192360037, "a serialized resource with a mandatory ordering"),
-        (192362118, "an expired result of a promoted resource"),
-    ],
-)
-def test_changed_actions_are_attributed_to_their_version_rule(seed: int, rule: str, tmp_path: Path) -> None:
-    assert compare(generate(seed), tmp_path).version == rule
+def test_only_additional_stops_of_a_launcher_are_ignored() -> None:
+    edges = tuple(f"rsc_op stop vm_stop_0 - {node} - -> pseudo_event stonith - - guest -" for node in ("n1", "n2"))
+    none, one, both = (replace(read_decision("", b"<transition_graph/>"), edges=edges[:count]) for count in range(3))
+    assert normalise(one, both) == (one, one)
+    assert normalise(both, one) == (both, one)
+    assert normalise(none, one) == (none, one)
 
 
 def test_the_same_seed_gives_the_same_document() -> None:

@@ -9,8 +9,8 @@ import pytest
 from lxml import etree
 
 from cib.upgrade.to_schema_4 import upgrade_to_4
-from tests.differential.decisions import PEER
-from tests.lab.kept_inputs import KeptInputs, as_for_peer, compare, meaning
+from tests.lab.kept_inputs import KeptInputs, compare
+from tests.pacemaker import needs_peer
 from tests.transcripts.pengine.clusters import build
 
 HEALTHY = """
@@ -57,25 +57,15 @@ def test_inputs_differing_only_in_counters_and_times_are_duplicates(tmp_path: Pa
     assert {test for test, _ in inputs.documents()} == {"a test"}
 
 
-def test_membership_timestamps_become_states_for_older_pacemaker() -> None:
-    root, _ = build(HEALTHY + "node n2\nstate n1 in_ccm=17 crmd=18\nstate n2 in_ccm=0 crmd=0")
-    del root.attrib["crm_feature_set"]
-    before = meaning(root)
-    states = as_for_peer(root).findall("status/node_state")
-    assert [(state.get("in_ccm"), state.get("crmd")) for state in states] == [("true", "online"), ("false", "offline")]
-    assert root.get("crm_feature_set")
-    assert meaning(root) != before
-
-
-@pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
+@needs_peer
 def test_requested_number_of_inputs_is_compared(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "UTC")
-    inputs = kept(tmp_path, document(HEALTHY), document(HEALTHY + "node n2 standby=on"))
+    inputs = kept(tmp_path, document(HEALTHY), document(HEALTHY + "node n2 standby=on\nstate n2 in_ccm=17 crmd=18"))
     assert compare(inputs, tmp_path, None) == (2, [])
     assert compare(inputs, tmp_path, 1) == (1, [])
 
 
-@pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
+@needs_peer
 def test_inputs_with_a_newer_schema_are_also_compared(tmp_path: Path) -> None:
     database = '<primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/>'
     root, _ = build(f'{HEALTHY}option crmd-transition-delay=1s\nxml resources <master id="ms">{database}</master>')

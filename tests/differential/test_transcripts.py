@@ -1,8 +1,4 @@
-"""The installed Pacemaker agrees with the scheduler transcripts.
-
-The transcripts follow Pacemaker 3.0.2. Those that need behaviour missing from the installed version (2.1.5 on Debian
-12) are listed here with the reason.
-"""
+"""Pacemaker agrees with the scheduler transcripts, except for those listed here."""
 
 from __future__ import annotations
 
@@ -11,18 +7,15 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from tests.differential.decisions import PEER, Refused
+from tests.differential.decisions import Refused
 from tests.differential.search import compare, describe, disagreement
+from tests.pacemaker import PEER, needs_peer
 from tests.transcripts.pengine.clusters import read
 from tests.transcripts.pengine.test_transcripts import CASES, LINE
 
-NEWER = {
-    "a_new_document_with_new_option_names_is_understood": "schema 4.0 and its option names are of 3.0",
-    "a_node_that_stays_pending_too_long_is_fenced": "node-pending-timeout came with 2.1.7",
-    "dangling_constraints_are_told_and_ignored": "it refuses the document; we tell about each constraint",
-    "software_that_is_missing_keeps_a_resource_off_a_node": "it shows the result of such a probe on active nodes only",
-}
-"""Transcripts that the installed version can't agree with, and why."""
+NEED_VERSION_3 = {"a_node_that_stays_pending_too_long_is_fenced"}
+REJECTED = {"dangling_constraints_are_told_and_ignored"}
+"""Pacemaker rejects these CIBs, whereas Pacekeeper reports and ignores each invalid constraint."""
 
 MEANT = {
     "a_failed_migration_after_an_earlier_journey_is_stopped_on_both": "by the clocks it leaves the target alone",
@@ -54,18 +47,18 @@ def differences(path: Path, scratch: Path) -> list[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
+@needs_peer
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_installed_pacemaker_matches_the_transcript(path: Path, tmp_path: Path) -> None:
+def test_pacemaker_matches_the_transcript(path: Path, tmp_path: Path) -> None:
     if path.stem in MEANT:
         assert "actions" in compare(document_of(path), tmp_path).parts, f"it is not so any more: {MEANT[path.stem]}"
         return
     found = differences(path, tmp_path)
-    if path.stem in NEWER:
-        assert found, f"{path.stem} is listed as newer ({NEWER[path.stem]}), and there is no difference any more"
-    else:
+    if path.stem in REJECTED:
+        assert found[0].startswith("refused: exit status")
+    elif PEER.is_version_3 or path.stem not in NEED_VERSION_3:
         assert not found, "\n".join(found)
 
 
 def test_every_listed_transcript_exists() -> None:
-    assert {*NEWER, *MEANT} <= {path.stem for path in CASES}
+    assert {*NEED_VERSION_3, *REJECTED, *MEANT} <= {path.stem for path in CASES}

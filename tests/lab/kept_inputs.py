@@ -19,11 +19,7 @@ from tests.differential.search import describe, disagreement
 
 DECISIONS = frozenset({"scores", "actions", "edges", "summary", "steps"})
 """The parts of the result that must match. The status text may differ."""
-PEER_FEATURES = "3.16.1"
-PEER_SCHEMA, NEWER_SCHEMAS = "pacemaker-3.9", ("pacemaker-3.10", "pacemaker-4.0")
-"""Pacemaker rejects a document that names a newer schema, even if it uses no new features."""
 _VOLATILE = ("last-rc-change", "exec-time", "queue-time", "call-id", "transition-key", "transition-magic", "last-run")
-_SINCE = {"in_ccm": ("false", "true"), "crmd": ("offline", "online")}
 _COUNTERS = ("epoch", "num_updates", "admin_epoch", "cib-last-written", "execution-date", "update-client")
 
 
@@ -63,7 +59,7 @@ class KeptInputs:
                 kept = self._directory / f"{meaning(root)}.xml"
                 if not kept.exists():
                     written = self._directory / f"{os.getpid()}.new"
-                    written.write_bytes(f"{test}\n".encode() + etree.tostring(as_for_peer(root)))
+                    written.write_bytes(f"{test}\n".encode() + etree.tostring(_merge_attributes(root)))
                     written.rename(kept)
 
     def documents(self) -> list[tuple[str, bytes]]:
@@ -83,23 +79,8 @@ def meaning(root: etree._Element) -> str:
     return hashlib.sha256(etree.tostring(copy, method="c14n")).hexdigest()
 
 
-def as_for_peer(root: etree._Element) -> etree._Element:
-    """Convert a document to the format of the installed Pacemaker.
-
-    Before 2.1.7, `in_ccm` and `crmd` held states instead of timestamps. Pacemaker reads only the first
-    `transient_attributes` element of a node, although crmsh creates a second one.
-    """
-    root.set("crm_feature_set", PEER_FEATURES)
-    if root.get("validate-with", "") in NEWER_SCHEMAS:  # after `upgrade`
-        root.set("validate-with", PEER_SCHEMA)
-    for element in root.iter(etree.Element):
-        if element.get("crm_feature_set") is not None:
-            element.set("crm_feature_set", PEER_FEATURES)
-        if element.tag == "node_state":
-            for name, words in _SINCE.items():
-                value = element.get(name, "")
-                if value.isdigit():
-                    element.set(name, words[value != "0"])
+def _merge_attributes(root: etree._Element) -> etree._Element:
+    """Merge each node's `transient_attributes`. Pacemaker reads only the first, although crmsh creates a second."""
     for later in root.xpath("status/node_state/transient_attributes[position() > 1]"):
         later.getparent().find("transient_attributes").extend(later)
         later.getparent().remove(later)

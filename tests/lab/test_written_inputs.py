@@ -5,16 +5,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.differential.decisions import PEER
 from tests.lab.kept_inputs import KeptInputs, compare
-from tests.seeds import BULK, FULL
+from tests.pacemaker import needs_peer
+from tests.seeds import BULK
 
 pytestmark = pytest.mark.lab
-MOST = None if BULK else 750 if FULL else 250
+MOST = None if BULK else 750 if BULK else 250
 """How many to compare: the inputs of many tests are alike, and only distinct ones are kept."""
 
 
-@pytest.mark.skipif(PEER is None, reason="Pacemaker's crm_simulate is not installed")
+@needs_peer
 def test_pacemaker_computes_the_same_transition_for_each_saved_input(
     kept_inputs: KeptInputs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
