@@ -4,7 +4,7 @@ After each change, every member proposes a view number together with the ring an
 proposals from all those nodes form a view. docs/design/corosync.md gives the rules and the safety argument.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 import msgspec
 
@@ -15,7 +15,7 @@ from heartbeat.messages import Member, View
 from ipc.time_units import Milliseconds
 
 SILENT_TURNS = 2 * KEEPALIVES_IN_TOKEN
-"""A peer is unresponsive once this many of this node's status messages were delivered without one from the peer.
+"""A peer is unresponsive once this node's status messages were delivered for this many intervals without one from it.
 
 That is twice the pause after which the peer rejoins by itself. The count does not advance while the ring stalls.
 """
@@ -61,8 +61,9 @@ class GroupViews:
         self._ring_formed_at = Milliseconds(0)
         self.nodes: tuple[int, ...] = ()
         """The nodes that belong in the view: those in both the ring and the group. The group can have stale entries."""
-        self._turns: dict[Process, int] = {}
-        """For each group member, the number of rounds since it last participated."""
+        self._turns: dict[Process, float] = {}
+        """For each group member, the keepalive intervals for which it has not participated."""
+        self._heard_at: dict[Process, Milliseconds] = {}
         self._ignored: set[Process] = set()
         """The group members that were declared unresponsive or have announced that they are leaving."""
         self._said: dict[Process, Standing] = {}
@@ -117,8 +118,10 @@ class GroupViews:
             self.ignore(process, now)
             self._ignored.discard(process)
             self._turns.pop(process, None)
+            self._heard_at.pop(process, None)
         come = [process for process in members if process not in self._turns]
         self._turns.update(dict.fromkeys(come, 0))
+        self._heard_at.update(dict.fromkeys(come, now))
         self._count_nodes()
         return bool(come)
 
@@ -146,12 +149,12 @@ class GroupViews:
             self._goodbyes.add(incarnation)
         self.ignore(process, now)
 
-    def record_status(self, process: Process, standing: Standing) -> None:
+    def record_status(self, process: Process, standing: Standing, now: Milliseconds) -> None:
         """Store the latest status message of a process in the Corosync group, which may be this node's own process."""
         self._said[process] = standing
-        self.record_activity(process)
+        self.record_activity(process, now)
 
-    def record_activity(self, process: Process, *, is_busy: bool = False) -> None:
+    def record_activity(self, process: Process, now: Milliseconds, *, is_busy: bool = False) -> None:
         """Record that a member of the Corosync process group sent a message, so that it is not declared unresponsive.
 
         A member that has not caught up with this node's latest membership proposal still counts as silent. The
@@ -160,19 +163,25 @@ class GroupViews:
         standing = self._said.get(process)
         theirs = standing.proposal.number if standing is not None and standing.proposal is not None else 0
         if is_busy or self.proposal is None or theirs >= self.proposal.number:
-            self._turns[process] = 0
+            self._turns[process], self._heard_at[process] = 0, now
 
-    def complete_round(self) -> tuple[Process, ...]:
+    @property
+    def longest_silence(self) -> float:
+        """The most keepalive intervals for which any member of the process group has been silent."""
+        return max(self._turns.values(), default=0)
+
+    def complete_round(self, silence_since: Callable[[Milliseconds], float]) -> tuple[Process, ...]:
         """Record that one periodic round of status messages has finished.
 
-        Return the members of the Corosync process group that have now been silent for too many rounds.
+        Return the members of the Corosync process group that have now been silent for too long. `silence_since`
+        returns the intervals that the round adds for a member that was last heard at a given time.
         """
         for process in self._turns:
-            self._turns[process] += 1
+            self._turns[process] += silence_since(self._heard_at[process])
         return tuple(
             process
             for process, turns in sorted(self._turns.items())
-            if turns > SILENT_TURNS and process.node != self._node and process not in self._ignored
+            if turns >= SILENT_TURNS and process.node != self._node and process not in self._ignored
         )
 
     def _gone(self, incarnation: Member, now: Milliseconds) -> None:

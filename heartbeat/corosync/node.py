@@ -35,6 +35,7 @@ from heartbeat.corosync.messages import (
     Unheard,
 )
 from heartbeat.corosync.quorum import RingQuorum
+from heartbeat.corosync.rounds import IDLE_INTERVALS, Rounds
 from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
 from heartbeat.identity.admission import Applicant
@@ -136,8 +137,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """The last status message sent."""
         self._turn_ends_with = 0
         """The sequence number of the status message whose delivery ends the current round, or 0."""
-        self._next_round_from = 0
-        """The earliest time at which a peer's status message may start this node's next round."""
+        self._rounds = Rounds(self._timeouts.keepalive_ms)
         self._answered_at = Milliseconds(0)
         """The time at which this node last received one of its own messages, or joined the group."""
         self._unanswered_turns = 0
@@ -219,6 +219,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._lifecycle is Lifecycle.LIVING and self._has_joined:
             effects += [*self._update_quorum(now), *self._agree(now)]
             self._renew_lease(now)
+            if self._rounds.is_slow and not self._is_idle:
+                self._rounds.is_slow = False
+                effects.append(SetTimer(TURN_TIMER, max(now, self._rounds.due_at)))
         return [*effects, *self._notify_changes(now), *self._announce(now)]
 
     def _dispatch(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
@@ -291,6 +294,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         effects: list[CorosyncEffect] = []
         if (timeouts := ring.timeouts) != self._timeouts:
             self._timeouts, self._delivery.patience_ms = timeouts, timeouts.deadtime_ms
+            self._rounds.interval_ms, self._rounds.is_slow = timeouts.keepalive_ms, False
             self._promise.retime(timeouts.keepalive_ms, timeouts.silence_ms)
             self._promise.switch_to(timeouts.watchdog_ms)
             # The previous interval between rounds could count as a stall under the new timeouts.
@@ -426,14 +430,18 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case Silent(processes):
                 return self._declared_silent(processes, now)
             case Carried():
-                self._views.record_activity(sender, is_busy=message.more)
-                speaker = self._views.incarnation_of(sender)
-                if speaker is None or speaker == self._me:
-                    return []
-                return self._route_delivery_effects(self._delivery.carried(speaker, message, self._views.proposed, now))
+                return self._on_carried(sender, message, now)
+
+    def _on_carried(self, sender: Process, message: Carried, now: Milliseconds) -> list[CorosyncEffect]:
+        self._views.record_activity(sender, now, is_busy=message.more)
+        effects: list[CorosyncEffect] = []
+        speaker = self._views.incarnation_of(sender)
+        if speaker is not None and speaker != self._me:
+            effects += self._route_delivery_effects(self._delivery.carried(speaker, message, self._views.proposed, now))
+        return [*effects, *self._start_round_early(now)] if self._rounds.record_traffic(now) else effects
 
     def _on_status_message(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
-        self._views.record_status(sender, standing)
+        self._views.record_status(sender, standing, now)
         if standing.sender != self._me:
             sequence = 0 if self._standing is None else self._standing.sequence
             for denial in standing.denials:
@@ -446,13 +454,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             promised = self._peer_promises.given
             self._peer_promises.record_heartbeat(standing, self.view)
             self._owes_answer |= self._peer_promises.given != promised
-            return self._start_round(now) if self._may_start_round_early(standing, now) else []
+            return self._start_round_early(now) if self._rounds.follows_status(now) else []
         self._returned = standing.sequence
         if not 0 < self._turn_ends_with <= standing.sequence:
             return []
         self._turn_ends_with = 0
         self._unanswered_turns = self._unanswered_turns + 1 if self._views.agreed() is not None else 0
-        silent = self._views.complete_round()
+        silent = self._views.complete_round(self._rounds.silence_since)
         return [Multicast(Silent(silent))] if silent else []
 
     def _screen(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
@@ -503,27 +511,24 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         is_overdue = self._views.outdated_ms(now) + round_ms > self._timeouts.stall_ms(is_new_ring=True)
         return now + round_ms - self._answered_at > self._stall_ms or (is_overdue and self._turn_ends_with > 0)
 
-    def _may_start_round_early(self, peer: Standing, now: Milliseconds) -> bool:
-        """Return whether to send the next periodic status message now, directly after a peer's.
+    @property
+    def _is_idle(self) -> bool:
+        """Whether the status messages only show that the members are alive, so that their timing is flexible.
 
-        Corosync circulates its token 30 times after the last message, so messages that are sent together cost little
-        more than one. With a watchdog, rounds are not aligned, because an acknowledgement could then be a whole round
-        late every time. That would leave the surviving nodes less time to form a new ring before they reset.
+        With a watchdog, they also carry acknowledgements. Delaying those would leave the surviving nodes less time to
+        form a new ring before they reset.
         """
-        if now < self._next_round_from or self._turn_ends_with or self._promise.possible or peer.answers:
+        views = self._views
+        if self._lifecycle is not Lifecycle.LIVING or self._promise.possible or self._promise.wanted:
             return False
-        return self._lifecycle is Lifecycle.LIVING and self._views.is_settled and self._views.number_due() is None
+        if not (self.quorum.quorate and views.is_settled) or views.longest_silence > IDLE_INTERVALS:
+            return False
+        peers = views.peers.values()
+        return views.number_due() is None and not any(peer.answers or peer.resets_after_ms for peer in peers)
 
-    def _limit_early_rounds(self, now: Milliseconds) -> None:
-        """Record that a round has started, and calculate how early the next one may start.
-
-        Rounds measure a peer's silence, so they must not run much faster than their timer. An early start uses up an
-        allowance of half an interval, which is restored over `SILENT_TURNS` rounds.
-        """
-        interval_ms = self._timeouts.keepalive_ms
-        allowance_ms = interval_ms // 2
-        restored_ms = allowance_ms // SILENT_TURNS
-        self._next_round_from = max(self._next_round_from, now - allowance_ms) + interval_ms - restored_ms
+    def _start_round_early(self, now: Milliseconds) -> list[CorosyncEffect]:
+        """Start an idle node's next round while Corosync's token is circulating anyway."""
+        return self._start_round(now) if not self._turn_ends_with and self._is_idle else []
 
     def _start_round(self, now: Milliseconds) -> list[CorosyncEffect]:
         """Start the next periodic round of status messages, unless the previous round is unfinished.
@@ -533,13 +538,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._is_stuck(now):
             reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
             return self._rejoin("node.stalled", reason, now)
-        effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
-        if not self._turn_ends_with and self._views.ring is not None:
-            said = self._next_status_message(now)
-            self._turn_ends_with = said.sequence
-            self._limit_early_rounds(now)
-            effects.append(Multicast(said))
-        return effects
+        if self._turn_ends_with or self._views.ring is None:
+            self._rounds.is_slow = False
+            return [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
+        said = self._next_status_message(now)
+        self._turn_ends_with = said.sequence
+        self._rounds.start(now, is_idle=self._is_idle)
+        return [SetTimer(TURN_TIMER, self._rounds.due_at), Multicast(said)]
 
     def _announce(self, now: Milliseconds) -> list[CorosyncEffect]:
         if self._lifecycle is not Lifecycle.LIVING or self._views.ring is None:

@@ -18,7 +18,7 @@ def test_proposal_with_the_same_number_must_name_the_same_ring_and_nodes(differe
     views.group_changed((here, peer), (), 0)
     views.propose(1, writes=True)
 
-    views.record_status(here, Standing(Member("a", 1), 1, views.proposal, "up"))
-    views.record_status(peer, Standing(Member("b", 1), 1, replace(views.proposal, **difference), "up"))
+    views.record_status(here, Standing(Member("a", 1), 1, views.proposal, "up"), 0)
+    views.record_status(peer, Standing(Member("b", 1), 1, replace(views.proposal, **difference), "up"), 0)
 
     assert (views.agreed() is not None) == agreed

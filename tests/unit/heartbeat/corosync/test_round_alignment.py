@@ -1,4 +1,4 @@
-"""Nodes send their periodic status messages together, without changing how silence is measured."""
+"""Idle nodes send few status messages, and send them together, without detecting a hung peer later."""
 
 from itertools import pairwise, product
 
@@ -6,7 +6,7 @@ import pytest
 
 from heartbeat.corosync.events import GroupDelivered
 from heartbeat.corosync.membership import SILENT_TURNS
-from heartbeat.corosync.messages import Goodbye, Standing
+from heartbeat.corosync.messages import Goodbye, Silent, Standing
 from heartbeat.corosync.node import TURN_TIMER
 from heartbeat.corosync.timeouts import KEEPALIVES_IN_TOKEN
 from heartbeat.events import ControllerSaid
@@ -40,31 +40,71 @@ def repeat_status(sender, receiver):
     receiver.give(GroupDelivered(sender.process, sender.said(Standing)[-1]))
 
 
-def test_staggered_nodes_come_to_send_together_once_per_interval():
-    for offsets_ms in product(range(0, INTERVAL_MS, STEP_MS), repeat=2):
+def test_staggered_nodes_come_to_send_together_twice_per_token_timeout():
+    for offsets_ms in product(range(0, 2 * INTERVAL_MS, 3 * STEP_MS), repeat=2):
         group = staggered(0, *offsets_ms)
         group.run(2 * TOKEN_MS)
-        times = send_times(group, TOKEN_MS)
+        times = send_times(group, TOKEN_MS + 2 * STEP_MS)
         assert times["n1"] == times["n2"] == times["n3"], offsets_ms
-        assert len(times["n1"]) == KEEPALIVES_IN_TOKEN
+        assert len(times["n1"]) == 2
 
 
-def test_frequent_peer_messages_shorten_the_silence_limit_by_at_most_one_interval():
+@pytest.mark.parametrize("phase_ms", range(0, 2 * INTERVAL_MS, STEP_MS))
+def test_status_messages_accompany_the_keepalive_of_the_dc(phase_ms):
     group = staggered(0, 0)
-    times = send_times(group, 10 * TOKEN_MS, lambda: repeat_status(group["n2"], group["n1"]))["n1"]
-    assert max(later - earlier for earlier, later in pairwise(times)) <= INTERVAL_MS
-    spans_ms = [later - earlier for earlier, later in zip(times, times[SILENT_TURNS:], strict=False)]
-    assert min(spans_ms) >= (SILENT_TURNS - 1) * INTERVAL_MS
+    group.run(phase_ms)
+    for _ in range(3):
+        group["n1"].send(b"keepalive")
+        group.flush()
+        between = send_times(group, TOKEN_MS)
+        assert between["n1"] == between["n2"] == [group.now - TOKEN_MS // 2 + STEP_MS]
+
+
+def test_busy_controllers_cause_no_additional_status_messages():
+    group = staggered(0, 0)
+    assert len(send_times(group, 5 * TOKEN_MS, lambda: group["n1"].send(b"update"))["n2"]) in (9, 10)
+
+
+@pytest.mark.parametrize("is_hurried", [False, True], ids=["idle", "frequent messages of a third node"])
+@pytest.mark.parametrize("phase_ms", range(0, 2 * INTERVAL_MS, 2 * STEP_MS))
+def test_a_hung_peer_is_excluded_eight_to_nine_intervals_after_its_last_message(phase_ms, is_hurried):
+    group = staggered(0, 0, 0)
+    watcher, third, hung = group
+    group.run(phase_ms)
+    hung.send(b"last")
+    hung.hangs = True
+    group.flush()
+    send_times(group, SILENT_TURNS * INTERVAL_MS - STEP_MS, lambda: is_hurried and repeat_status(third, watcher))
+    assert not watcher.said(Silent) + third.said(Silent)
+    group.run(INTERVAL_MS)
+    assert watcher.names == "n1 n2"
+
+
+def test_a_node_keeps_pace_with_a_released_peer_that_sends_every_interval():
+    group = staggered(0, 0)
+    times = send_times(group, 2 * TOKEN_MS, lambda: group.now % INTERVAL_MS or repeat_status(*group))["n2"]
+    assert {later - earlier for earlier, later in pairwise(times)} == {INTERVAL_MS}
+
+
+def test_the_full_rate_resumes_as_soon_as_the_node_is_not_idle():
+    group = staggered(0, 0)
+    group["n1"].send(b"keepalive")
+    group.flush()
+    group["n1"].give(ControllerSaid(StillHere(self_resets=True)))
+    assert len(send_times(group, TOKEN_MS)["n1"]) == KEEPALIVES_IN_TOKEN
 
 
 @pytest.mark.parametrize("has_watchdog", [True, False], ids=["own watchdog", "acknowledgements for peers"])
 def test_rounds_stay_staggered_for_watchdog_fencing(has_watchdog):
-    group = staggered(0, 100, 200)
+    group = Group(3)
     for node in group:
         if has_watchdog:
             node.core.watchdog_set(3 * TOKEN_MS)
         else:
             node.give(ControllerSaid(StillHere(self_resets=True)))
+    group.run(TOKEN_MS)
+    for node, offset_ms in zip(group, (0, 100, 200), strict=True):
+        node.timers[TURN_TIMER] += offset_ms
     group.run(2 * TOKEN_MS)
     assert len({at for (at,) in send_times(group, INTERVAL_MS).values()}) == 3
 
