@@ -1,6 +1,6 @@
 """Waits in the executor's event loop for processes to exit, and for addresses and interfaces to be removed.
 
-Source: pidfd_open(2), netlink(7) and rtnetlink(7). pyroute2 would add several megabytes to an idle executor.
+Source: pidfd_open(2), netlink(7) and rtnetlink(7).
 """
 
 import asyncio
@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterator, Sequence
 
 from ipc.immediate_monitor import ADDRESS, INTERFACE, PROCESS
 from ipc.log.record import Note
+from ipc.system.netlink_encoding import decode_attributes, decode_messages
 from lrmd.events import TargetLost
 from lrmd.saved_state_files import process_start_time
 
-_HEADER, _IFADDRMSG = struct.Struct("=IH10x"), struct.Struct("=B7x")
-_IFINFOMSG, _ATTRIBUTE = struct.Struct("=4xi8x"), struct.Struct("=HH")
+_IFADDRMSG, _IFINFOMSG = struct.Struct("=B7x"), struct.Struct("=4xi8x")
 _RTM_DELLINK, _RTM_DELADDR = 17, 21
 _IFA_ADDRESS, _IFA_LOCAL = 1, 2
 _RTMGRP_LINK, _RTMGRP_IPV4_IFADDR, _RTMGRP_IPV6_IFADDR = 0x1, 0x10, 0x100
@@ -121,17 +121,9 @@ def _subscribe() -> socket.socket:
 
 def _removed(datagram: bytes) -> Iterator[_NetworkObject]:
     """Yield the addresses and interfaces whose removal the kernel reports."""
-    for kind, body in _records(datagram, _HEADER):
+    for kind, _, _, body in decode_messages(datagram):
         if kind == _RTM_DELLINK:
             yield _IFINFOMSG.unpack_from(body)[0]
         elif kind == _RTM_DELADDR:
-            attributes = dict(_records(body[_IFADDRMSG.size :], _ATTRIBUTE))
+            attributes = decode_attributes(body[_IFADDRMSG.size :])
             yield attributes.get(_IFA_LOCAL) or attributes.get(_IFA_ADDRESS, b"")
-
-
-def _records(data: bytes, header: struct.Struct) -> Iterator[tuple[int, bytes]]:
-    """Yield the type and payload of each netlink message or attribute. Both are aligned to four bytes."""
-    while len(data) >= header.size:
-        length, kind = header.unpack_from(data)
-        yield kind, data[header.size : length]
-        data = data[max(header.size, (length + 3) & ~3) :]
