@@ -30,6 +30,8 @@ _POLICIES: dict[str, NoQuorumPolicy] = {
     "fence": "fence",
     "suicide": "fence",
 }
+DEFAULT_CLUSTER_NAME = "hacluster"
+"""The cluster name that is reported if the cluster-name option is not set."""
 _FORMER_NAMES = CLUSTER_NAMES | CLUSTER_NAMES_OF_3
 WATCHDOG_DECIDES = -1
 PROPERTY_RULES = "property_rules"

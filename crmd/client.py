@@ -74,7 +74,7 @@ from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable,
 if TYPE_CHECKING:
     from crmd.remote_access import client as remote
 else:
-    remote = on_demand("crmd.remote_access.client")
+    remote = on_demand("crmd.remote_access.client", preload=False)
 
 __all__ = ["Client", "ClientError", "NotConnected", "WatchEvent"]
 

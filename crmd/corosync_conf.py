@@ -14,7 +14,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 
-from cib.configuration import cluster_options, nodes
+from cib.configuration import DEFAULT_CLUSTER_NAME, cluster_options, nodes
 from cib.document import Document
 from ipc.files.atomic_write import replace_file
 from ipc.log.record import Note
@@ -26,8 +26,6 @@ _FIRST = (
     "# Written by Pacekeeper, which keeps it up to date, for programs that read this file. No cluster runs by it.\n"
 )
 _ADDRESS = re.compile(r"^\s*(?:ring\d_addr|bindnetaddr|mcastaddr):\s*(\S+)", re.MULTILINE)
-DEFAULT_CLUSTER_NAME = "hacluster"
-"""The cluster name that is reported if the cluster-name option is not set."""
 RECHECK_S = 60.0
 """The interval for rechecking the file, because a package installation may replace it or create its directory."""
 

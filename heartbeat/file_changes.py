@@ -10,6 +10,10 @@ import msgspec
 from ipc.text.config_file_errors import Severity
 
 
+class BadBox(ValueError):
+    """An encrypted key cannot be decrypted with this daemon's private key."""
+
+
 class AddNode(msgspec.Struct, frozen=True, tag=True):
     """A request to add a node to ha.cf.
 

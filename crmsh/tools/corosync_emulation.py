@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from cib.configuration import DEFAULT_CLUSTER_NAME
 from crmd.client import Client
-from crmd.corosync_conf import DEFAULT_CLUSTER_NAME
 from crmsh.invocation.cib_selection import acting_user
 from crmsh.invocation.tool_runner import need_own_process
 from crmsh.tools.heartbeat_status import ask_heartbeat

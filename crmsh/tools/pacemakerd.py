@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import sys
+from typing import TYPE_CHECKING
 
 from cib.values.parameter_digests import FEATURE_SET
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, need_own_process, run
-from host.joining import node_service_control
 from ipc import exit_codes
+from ipc.lazy_import import on_demand
 from ipc.version import VERSION
 from manage.common.option_parser import FEATURES, FOLLOWED_RELEASE, REQUIRED, VERSION_LINE, Option, UsageError
+
+if TYPE_CHECKING:
+    from host.joining import node_service_control
+else:
+    node_service_control = on_demand("host.joining.node_service_control", preload=False)
 
 TOOL = Tool(
     "pacemakerd",

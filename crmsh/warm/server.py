@@ -26,8 +26,8 @@ MODULES = (
     "manage.status.xml_output",
 )  # fmt: skip
 """Modules that the tools import lazily, preloaded here."""
-READY = 4
-"""The number of idle workers."""
+READY = 2
+"""The number of idle workers. Each uses over 1 MiB, and is replaced as soon as it accepts a call."""
 CALLERS_MAX = 128
 """The listen backlog."""
 GC_THRESHOLD = 50_000

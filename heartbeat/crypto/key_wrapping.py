@@ -13,16 +13,12 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from heartbeat.config.authkeys import AuthKeys, Key
-from heartbeat.file_changes import Keys, KeyShown
+from heartbeat.file_changes import BadBox, Keys, KeyShown
 
 _PUBLIC_BYTES = 32
 _MARK_BYTES = 8
 _NONCE = bytes(12)
 """A constant nonce is safe because each derived key encrypts only one message."""
-
-
-class BadBox(ValueError):
-    """An encrypted key cannot be decrypted with this daemon's private key."""
 
 
 def new_secret() -> bytes:

@@ -19,11 +19,12 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
 from heartbeat.config.links import Link, Ucast
 from heartbeat.config.reload_diff import compare_config, compare_keys
-from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
+from heartbeat.crypto.key_wrapping import WrappingKeyPair
 from heartbeat.daemon.watchdog_feeder import load_reset_promise
 from heartbeat.file_changes import (
     AddKey,
     AddNode,
+    BadBox,
     DropKeys,
     FileChange,
     MeasureTimes,
