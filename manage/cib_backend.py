@@ -59,6 +59,7 @@ class Backend(ABC):
         """Return the parsed CIB. It is cached, so callers must not modify it. Raises BackendError or CibError."""
         data = self.read()
         if self._known is None or self._known[0] != data:
+            self._known = None  # Release the outdated CIB first, because it may take gigabytes.
             self._known = data, Document.from_bytes(data, "the CIB")
         return self._known[1]
 
@@ -145,6 +146,7 @@ class FileBackend(Backend):
         if operations.seal(document, 0, version, with_digest=False) is not None:
             data = document.to_bytes()
             self.write(data)
+            self._known = None  # Release the outdated CIB first, because it may take gigabytes.
             self._known = data, Document(document.root)
         return results
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cib.document import Document
 from cib.requests import Request
-from console.actions.dry_run import MemoryBackend
 from crmd.client import Client
 from manage.cib_backend import Backend
 
@@ -19,9 +17,7 @@ class WithoutStatus(Backend):
         self.name, self.live = backend.name, backend.live
 
     def read(self) -> bytes:
-        if isinstance(self._backend, MemoryBackend):
-            return self._backend.document.to_bytes_without_status()
-        return Document.from_bytes(self._backend.read(), self.name).to_bytes_without_status()
+        return self._backend.parsed().to_bytes_without_status()
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         return self._backend.apply(requests, force)

@@ -16,20 +16,34 @@ from manage.drill.forecast_inputs import Evidence
 
 
 class MemoryBackend(Backend):
-    """A backend that applies requests to an in-memory copy of the CIB."""
+    """A backend that applies requests to an in-memory copy of the CIB.
+
+    A large CIB takes gigabytes, so it is copied only before a change, and only if other code may be reading it.
+    """
 
     name = "a copy"
     live = False
 
     def __init__(self, document: Document) -> None:
-        self.document = document.copy()
+        self._document, self._is_shared = document, True
         self.evidence = Evidence()
         """The quorum rules with which the loss of a node is simulated."""
         self.writes: list[Write] = []
         """The changes of the configuration so far, for the controller to check."""
 
+    @property
+    def document(self) -> Document:
+        """The CIB, which the caller may modify. To read it, use `parsed`."""
+        if self._is_shared:
+            self.put(self._document.copy())
+        return self._document
+
+    def parsed(self) -> Document:
+        self._is_shared = True
+        return self._document
+
     def read(self) -> bytes:
-        return self.document.to_compact_bytes()
+        return self._document.to_compact_bytes()
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         before = self.document.version.configuration
@@ -46,7 +60,7 @@ class MemoryBackend(Backend):
 
         The replacement is not added to the list of writes that the dry run collects.
         """
-        self.document = document
+        self._document, self._is_shared = document, False
 
     def client(self) -> Client:
         """Raise BackendError, because an in-memory copy of the CIB has no cluster connection."""

@@ -173,9 +173,9 @@ def _record_undo(
         job.back = Order(job.order.action, job.order.name, here[0]) if len(here) == 1 else None
         return
     trial = MemoryBackend(Document.from_bytes(before))
-    change_before = trial.document.to_bytes_without_status()
+    change_before = trial.parsed().to_bytes_without_status()
     simulate_action(kind, trial, job.order, lambda sentence: None)
-    change = Change(change_before, trial.document.to_bytes_without_status())
+    change = Change(change_before, trial.parsed().to_bytes_without_status())
     if touched_names(WorkingCopy.between(parse_xml(change.before), parse_xml(change.after))):
         keep(change)
         job.back = Order(UNDO_JOB, job.id)

@@ -106,7 +106,7 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
         notes = ["The location constraint will be removed after the move, unless it is needed to prevent failback."]
     if order.action == "node.fence" and order.name == reading.name:
         notes.append(f"This console runs on {order.name}. Check the result in the console of another node.")
-    after = Snapshot(replace(reading, document=trial.document, state=None))
+    after = Snapshot(replace(reading, document=trial.parsed(), state=None))
     # Stopping or moving a fence device's resource does not interrupt a service.
     devices = {device.id for device in fencing_devices(reading.document)}
     before, later = frozenset(snapshot.supposed_steps), frozenset(after.supposed_steps)
@@ -115,7 +115,7 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
     changed = {step.subject for step in new}
     gone = [step for step in snapshot.supposed_steps if step not in later and step.subject not in changed]
     if names := [] if known.damage or reading.live is None else _removed_while_running(snapshot, after):
-        fate = predict_removal(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
+        fate = predict_removal(names, trial.parsed(), after.summary).of_all if after.is_whole else not_configured(names)
         known = replace(known, damage=fate, confirm=names[0])
     return replace(
         known,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,9 @@ from cib.document import Document
 from console.actions.catalogue import KINDS, action_for_remedy, command_of, kind_of
 from console.actions.definitions import Order, simulate_action
 from console.actions.dry_run import MemoryBackend
+from console.actions.preview import preview
+from console.cib_source import LoadedCib
+from console.cluster_snapshot import Snapshot
 from crmsh.levels.framework.command_framework import Level
 from crmsh.levels.operation.node import LEVEL as NODE
 from crmsh.levels.operation.site import LEVEL as SITE
@@ -77,11 +81,27 @@ def test_remedies_map_to_actions(action: str, arguments: tuple[str, ...], order:
 def test_actions_match_their_previews(tmp_path: Path, document: str, order: Order, finds: str) -> None:
     path, kind = tmp_path / "cib.xml", kind_of(order)
     path.write_text(document)
-    trial = MemoryBackend(Document.from_bytes(document.encode()))
+    shown = Document.from_bytes(document.encode())
+    before, trial = shown.to_bytes(), MemoryBackend(shown)
     simulate_action(kind, trial, order, lambda sentence: None)
     kind.work(FileBackend(str(path)), order, lambda sentence: None)
     assert finds in path.read_text()
     assert finds in trial.read().decode()
+    assert shown.to_bytes() == before
+
+
+@pytest.mark.parametrize("action", ["resource.stop", "resource.unmanage"])
+def test_a_preview_copies_the_operation_history_once(monkeypatch, action: str) -> None:
+    snapshot, order = Snapshot(LoadedCib(Document.from_bytes(WELL.encode()), "cib", 0, UTC)), Order(action, "web")
+    entries, create = [], Document.__init__
+
+    def counting(document, root):
+        entries.append(len(root.findall(".//lrm_rsc_op")))
+        create(document, root)
+
+    monkeypatch.setattr(Document, "__init__", counting)
+    assert preview(snapshot, order, kind_of(order)).changes
+    assert entries.count(WELL.count("<lrm_rsc_op")) == 1
 
 
 def test_deletion_requires_the_name_and_can_be_undone(tmp_path: Path) -> None:
