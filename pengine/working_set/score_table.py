@@ -12,7 +12,7 @@ class Table(msgspec.Struct):
 
     scores: list[int]
     counts: list[int]
-    modes: list[int]
+    modes: bytearray
 
     def copy(self) -> Table:
         """Return an independent copy of the table."""
@@ -28,4 +28,4 @@ class Table(msgspec.Struct):
 
 def empty_table(size: int) -> Table:
     """Return a score table for `size` nodes that does not allow the resource on any of them."""
-    return Table([ABSENT] * size, [0] * size, [PROBE_ALWAYS] * size)
+    return Table([ABSENT] * size, [0] * size, bytearray([PROBE_ALWAYS]) * size)
