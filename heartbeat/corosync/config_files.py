@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -20,9 +21,11 @@ from heartbeat.config.corosync_nodes import ListedNode, listed
 from heartbeat.corosync.library_bindings import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, call_with_timeout
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.runtime_config import CONFIGURATION, is_encrypted
-from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
-from heartbeat.file_changes import CorosyncSnapshot, DeviceState, PutRingFiles
+from heartbeat.file_changes import BadBox, CorosyncSnapshot, DeviceState, PutRingFiles
 from ipc.files.atomic_write import replace_file
+
+if TYPE_CHECKING:  # Tools that only read corosync.conf do not need the large cryptography library.
+    from heartbeat.crypto.key_wrapping import WrappingKeyPair
 
 CONF = Path(CONFIGURATION)
 DIRECTORY, KEY = CONF.parent, CONF.with_name("authkey")
@@ -92,7 +95,7 @@ def _test_run(conf: bytes) -> list[str]:
     return list(dict.fromkeys(said)) or [f"'corosync -t' exited with status {done.returncode}"]
 
 
-def replace_files(change: PutRingFiles, node: str, lock: WrappingKeyPair, *, trial: bool) -> tuple[str, ...]:
+def replace_files(change: PutRingFiles, node: str, lock: "WrappingKeyPair", *, trial: bool) -> tuple[str, ...]:
     """Replace this node's corosync.conf and Corosync key file, and return any errors.
 
     With `trial`, only validate the change. Reloading Corosync is a separate step.

@@ -36,4 +36,4 @@ def test_crm_mon_reads_a_file_without_the_cluster_protocol_or_the_scheduler(tmp_
 def test_the_tool_server_does_not_preload_large_libraries_that_tools_rarely_use() -> None:
     modules = imported_by("from crmsh.warm import server as s; s.load(s.WARM_TOOLS); s.import_deferred_modules()")
     assert "manage.controller_connection" in modules
-    assert not modules & {"pyroute2", "lark"}
+    assert not modules & {"pyroute2", "lark", "cryptography", "asyncio", "ssl"}
