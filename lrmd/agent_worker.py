@@ -414,9 +414,7 @@ def _import(module: str) -> bool:
     if not module or module in sys.modules:
         return False
     with contextlib.suppress(ImportError, OSError):  # The agent's process reports the error.
-        loaded = importlib.import_module(module)
-        if hasattr(loaded, "warm_up"):
-            loaded.warm_up()
+        importlib.import_module(module)
     gc.collect()
     gc.freeze()
     return True

@@ -636,17 +636,6 @@ def _report_kernel_errors(handler: agent.Handler) -> agent.Handler:
     return guarded
 
 
-def warm_up() -> None:
-    """Send one netlink query, so that pyroute2 loads its message decoders in advance.
-
-    The processes that the executor forks for agent operations then do not have to load them again.
-    """
-    with Kernel() as kernel:
-        kernel.addresses("127.0.0.1")
-        kernel.interface("lo")
-        kernel.route_to("127.0.0.1")
-
-
 AGENT = Agent(
     name="IPaddr2",
     version="1.0",

@@ -1,9 +1,6 @@
-"""Query and change IP addresses, interfaces and routes through netlink. Only this module imports pyroute2.
+"""Query and change IP addresses, interfaces and routes through netlink."""
 
-It uses pyroute2's message codecs over a plain socket. The socket class of pyroute2 creates an event loop, which takes
-longer than all the rest of starting a virtual IP.
-"""
-
+import ctypes
 import errno
 import fcntl
 import os
@@ -13,13 +10,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Any, Protocol
+from typing import TYPE_CHECKING
 
-from pyroute2 import netns
-from pyroute2.netlink.rtnl.ifaddrmsg import ifaddrmsg
-from pyroute2.netlink.rtnl.ifinfmsg import ifinfmsg
-from pyroute2.netlink.rtnl.marshal import MarshalRtnl
-from pyroute2.netlink.rtnl.rtmsg import rtmsg
+from ipc.lazy_import import on_demand
+from ipc.system.netlink_encoding import Message, decode_messages, encode_attributes
+from ocf.lib import route_messages
+from ocf.lib.route_messages import AddressReply, LinkReply, RouteReply, link_request, promote_secondaries_request
+
+if TYPE_CHECKING:
+    from pyroute2 import netns
+else:
+    netns = on_demand("pyroute2.netns", preload=False)  # It is large, and needed only to create a namespace.
 
 # linux/rtnetlink.h and linux/netlink.h
 _NEW_LINK, _GET_LINK = 16, 18
@@ -30,7 +31,6 @@ _REQUEST, _MULTI, _ACK, _DUMP, _EXCLUSIVE, _CREATE = 0x1, 0x2, 0x4, 0x300, 0x200
 
 _DUMP_INTERRUPTED = 0x10
 _SET_LINK = 19
-_HEADER = struct.Struct("=IHHII")
 _DUMPS = 20
 """The maximum number of attempts at a dump that concurrent changes interrupt."""
 
@@ -47,14 +47,11 @@ _KERNEL_PROTOCOLS = (1, 2, 3)
 """IFAPROT_KERNEL_LO, _RA and _LL of linux/if_addr.h. Kernels before 5.18 report no protocol."""
 _OWN_PROTOCOL = 112
 """The address protocol that marks the addresses that `Kernel.add` has added. Kernels before 5.18 ignore it."""
-_HAS_PROTOCOL = any(name == "IFA_PROTO" for name, *_ in ifaddrmsg.nla_map)
+_NAMESPACES = "/var/run/netns"
+_CLONE_NEWNET = 0x40000000
 _NO_NAMESPACE = (errno.ENOENT, errno.EINVAL)
 _FOREVER = 2**32 - 1
-_NAME_BYTES = 15
-"""The maximum length of an interface name. Only alternative names may be longer."""
-_MAIN_TABLE = 254
 _HOST_SCOPE = 254
-_UNICAST = 1
 _READ_BYTES = 256 * 1024
 _TIMEOUT_S = 10
 
@@ -118,16 +115,6 @@ class Route:
     """The prefix length of the directly connected subnet, or None for a default route or a route through a gateway."""
 
 
-class _Message(Protocol):
-    """A decoded netlink message."""
-
-    def get_attr(self, name: str) -> Any: ...  # noqa: ANN401
-
-    def __getitem__(self, field: str) -> Any: ...  # noqa: ANN401
-
-    def __setitem__(self, field: str, value: object) -> None: ...
-
-
 class _RouteSocket:
     """A route netlink socket that handles one request at a time."""
 
@@ -135,47 +122,33 @@ class _RouteSocket:
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE)
         self._socket.settimeout(_TIMEOUT_S)
         self._socket.bind((0, 0))
-        self._marshal = MarshalRtnl()
         self._sequence = 0
 
-    def request(self, kind: int, flags: int, message: Any) -> list[_Message]:  # noqa: ANN401
+    def request(self, kind: int, flags: int, body: bytes) -> list[bytes]:
         """Send a request and return its replies. Raise OSError with the kernel's error code on failure."""
-        header = message["header"]
-        header["type"], header["flags"], header["pid"] = kind, flags | _REQUEST, 0
         for _ in range(_DUMPS):
             self._sequence += 1
-            header["sequence_number"] = self._sequence
-            message.reset()
-            message.encode()
-            self._socket.send(message.data)
+            self._socket.send(Message(kind, flags | _REQUEST, self._sequence, body).encode())
             answers = self._read_replies(flags)
             if answers is not None:
                 return answers
         raise OSError(errno.EINTR, "netlink dump was repeatedly interrupted by network changes")
 
-    def request_encoded(self, kind: int, body: bytes) -> None:
-        """Send an encoded request and wait for its acknowledgement. Raise OSError on failure."""
-        self._sequence += 1
-        self._socket.send(_HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | _ACK, self._sequence, 0) + body)
-        self._read_replies(_ACK)
-
-    def _read_replies(self, flags: int) -> list[_Message] | None:
+    def _read_replies(self, flags: int) -> list[bytes] | None:
         """Return the replies to the last request, or None if a dump was interrupted and may be incomplete."""
-        answers: list[_Message] = []
+        answers: list[bytes] = []
         whole = True
         while True:
-            for answer in self._marshal.parse(self._socket.recv(_READ_BYTES)):
-                header = answer["header"]
-                if header["sequence_number"] != self._sequence:
+            for answer in decode_messages(self._socket.recv(_READ_BYTES)):
+                if answer.sequence != self._sequence:
                     continue
-                whole = whole and not header["flags"] & _DUMP_INTERRUPTED
-                if header["type"] == _ERROR and answer["error"]:
-                    code = abs(answer["error"])
+                whole = whole and not answer.flags & _DUMP_INTERRUPTED
+                if answer.kind == _ERROR and (code := abs(struct.unpack_from("=i", answer.body)[0])):
                     raise OSError(code, os.strerror(code))
-                if header["type"] in (_ERROR, _DONE):
+                if answer.kind in (_ERROR, _DONE):
                     return answers if whole else None
-                answers.append(answer)
-                if not header["flags"] & _MULTI and not flags & _ACK:
+                answers.append(answer.body)
+                if not answer.flags & _MULTI and not flags & _ACK:
                     return answers
 
     def close(self) -> None:
@@ -189,9 +162,7 @@ class Kernel:
         """Open the connection, in the named network namespace if given. Raise `KernelRefused` on failure."""
         try:
             if namespace:
-                if not (create or os.path.isfile(os.path.join(netns.NETNS_RUN_DIR, namespace))):
-                    raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
-                netns.setns(namespace, flags=os.O_CREAT if create else 0)
+                _enter_namespace(namespace, create=create)
             self._kernel = _RouteSocket()
         except OSError as error:
             refusal = NoSuchNamespace if namespace and error.errno in _NO_NAMESPACE else KernelRefused
@@ -208,37 +179,29 @@ class Kernel:
 
     def addresses(self, ip: str) -> list[Address]:
         """Return every assignment of an IP address to an interface."""
-        family = socket.AF_INET6 if ":" in ip else socket.AF_INET
+        family = _family(ip)
         wanted = socket.inet_pton(family, ip)
-        found = []
-        question = ifaddrmsg()
-        question["family"] = family
-        messages = self._kernel.request(_GET_ADDRESS, _DUMP, question)
+        messages = self._addresses(family)
         # The kernel lists IPv4 addresses oldest first, and IPv6 addresses newest first.
         newest_first = messages if family == socket.AF_INET6 else messages[::-1]
-        oldest = {(message["index"], message["scope"]): message for message in newest_first}
-        for message in messages:
-            # On a point-to-point link, IFA_ADDRESS is the peer's address.
-            text = message.get_attr("IFA_LOCAL") or message.get_attr("IFA_ADDRESS")
-            if text is not None and socket.inet_pton(family, text) == wanted:
-                found.append(self._address(message, text, first=oldest[message["index"], message["scope"]] is message))
-        return found
+        oldest = {(each.index, each.scope): each for each in newest_first}
+        found = (each for each in messages if each.packed == wanted)
+        return [self._address(each, first=oldest[each.index, each.scope] is each) for each in found]
 
     def own_addresses(self) -> list[str]:
         """Return all IP addresses of the machine, IPv4 first, except those on the loopback interface."""
-        found = [each for each in self._kernel.request(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
-        return [each.get_attr("IFA_LOCAL") or each.get_attr("IFA_ADDRESS") for each in found]
+        found = self._addresses(socket.AF_INET) + self._addresses(socket.AF_INET6)
+        return [each.ip for each in found if each.index != LOOPBACK]
 
     def own_macs(self) -> set[bytes]:
         """Return the MAC addresses of all interfaces."""
-        return {self._interface(link).mac for link in self._kernel.request(_GET_LINK, _DUMP, ifinfmsg())}
+        return {self._interface(link).mac for link in self._links()}
 
     def interface(self, name: str) -> KernelInterface | None:
         """Return the interface with this name or alternative name, or None."""
-        question = ifinfmsg()
-        question["attrs"] = [("IFLA_IFNAME" if len(name) <= _NAME_BYTES else "IFLA_ALT_IFNAME", name)]
         try:
-            return next((self._interface(link) for link in self._kernel.request(_GET_LINK, 0, question)), None)
+            replies = self._kernel.request(_GET_LINK, 0, route_messages.named_link_request(name))
+            return next((self._interface(LinkReply(each)) for each in replies), None)
         except OSError as error:
             if error.errno in (errno.ENODEV, errno.EINVAL, errno.ERANGE):
                 return None
@@ -257,25 +220,26 @@ class Kernel:
         Directly connected subnets come first, then routes that contain the whole subnet `ip/prefix`, then the longest
         prefix, then the lowest metric. Routes on the loopback interface count only if `interface` selects it.
         """
-        family = socket.AF_INET6 if ":" in ip else socket.AF_INET
+        family = _family(ip)
         wanted = socket.inet_pton(family, ip)
 
-        def is_usable(route: _Message) -> bool:
-            index, destination = route.get_attr("RTA_OIF"), route.get_attr("RTA_DST")
+        def is_usable(route: RouteReply) -> bool:
             return (
-                (index == interface.index if interface else index not in (None, LOOPBACK))
-                and protocol in (None, route["proto"])
-                and (not destination or _covers(socket.inet_pton(family, destination), route["dst_len"], wanted))
+                route.is_main_unicast
+                and (route.index == interface.index if interface else route.index not in (0, LOOPBACK))
+                and protocol in (None, route.protocol)
+                and _covers(route.destination, route.prefix, wanted)
             )
 
-        def rank(route: _Message) -> tuple[bool, bool, int, int]:
-            fits = _is_connected(route) and (prefix is None or route["dst_len"] <= prefix)
-            return _is_connected(route), fits, route["dst_len"], -(route.get_attr("RTA_PRIORITY") or 0)
+        def rank(route: RouteReply) -> tuple[bool, bool, int, int]:
+            fits = route.is_connected and (prefix is None or route.prefix <= prefix)
+            return route.is_connected, fits, route.prefix, -route.metric
 
-        best = max(filter(is_usable, self._routes(family)), key=rank, default=None)
+        routes = map(RouteReply, self._dump(_GET_ROUTE, route_messages.route_request(family)))
+        best = max(filter(is_usable, routes), key=rank, default=None)
         if best is None:
             return None
-        return Route(self._name(best.get_attr("RTA_OIF")), best["dst_len"] if _is_connected(best) else None)
+        return Route(self._name(best.index), best.prefix if best.is_connected else None)
 
     def add(
         self,
@@ -291,26 +255,25 @@ class Kernel:
     ) -> None:
         """Add an address to an interface unless it is already there. Raise `KernelRefused` on failure."""
         flags = (_IFA_F_NODAD if nodad else 0) | (_IFA_F_NOPREFIXROUTE if noprefixroute else 0)
-        attributes: list[tuple[str, object]] = [("IFA_LOCAL", ip), ("IFA_ADDRESS", ip)]
-        attributes += [("IFA_BROADCAST", broadcast)] if broadcast else []
-        attributes += [("IFA_LABEL", label)] if label else []
-        attributes += [("IFA_FLAGS", flags)] if flags else []
-        attributes += [("IFA_PROTO", _OWN_PROTOCOL)] if _HAS_PROTOCOL else []
+        attributes = {route_messages.IFA_PROTO: bytes([_OWN_PROTOCOL])}
+        if broadcast:
+            attributes[route_messages.IFA_BROADCAST] = _packed(broadcast)
+        if label:
+            attributes[route_messages.IFA_LABEL] = os.fsencode(label) + b"\0"
+        if flags:
+            attributes[route_messages.IFA_FLAGS] = struct.pack("=I", flags)
         if preferred_s is not None:
-            times = {"ifa_preferred": preferred_s, "ifa_valid": _FOREVER, "cstamp": 0, "tstamp": 0}
-            attributes.append(("IFA_CACHEINFO", times))
+            attributes[route_messages.IFA_CACHEINFO] = struct.pack("=II8x", preferred_s, _FOREVER)
+        message = _address_message(interface.index, ip, ip, prefix) + encode_attributes(attributes)
         try:
-            self._kernel.request(
-                _NEW_ADDRESS, _ACK | _CREATE | _EXCLUSIVE, _address_message(interface.index, ip, prefix, attributes)
-            )
+            self._kernel.request(_NEW_ADDRESS, _ACK | _CREATE | _EXCLUSIVE, message)
         except OSError as error:
             if error.errno != errno.EEXIST:
                 raise KernelRefused(error.errno, f"{ip}/{prefix} on {interface.name}: {error.strerror}") from error
 
     def remove(self, address: Address) -> None:
         """Remove an address if it exists, keeping the others in its subnet. Raise `KernelRefused` on failure."""
-        attributes: list[tuple[str, object]] = [("IFA_LOCAL", address.ip), ("IFA_ADDRESS", address.peer)]
-        message = _address_message(address.index, address.ip, address.prefix, attributes)
+        message = _address_message(address.index, address.ip, address.peer, address.prefix)
         try:
             with self._promoting(address):
                 self._kernel.request(_DELETE_ADDRESS, _ACK, message)
@@ -327,84 +290,93 @@ class Kernel:
         with _namespace_lock():
             on = self._promotes(address.index)
             if not on:
-                self._kernel.request_encoded(_SET_LINK, _promote_secondaries_request(address.index, promote=True))
+                self._kernel.request(_SET_LINK, _ACK, promote_secondaries_request(address.index, promote=True))
             try:
                 yield
             finally:
                 if not on:
-                    self._kernel.request_encoded(_SET_LINK, _promote_secondaries_request(address.index, promote=False))
+                    self._kernel.request(_SET_LINK, _ACK, promote_secondaries_request(address.index, promote=False))
 
     def _promotes(self, index: int) -> bool:
-        question = ifinfmsg()
-        question["index"] = index
-        link = self._kernel.request(_GET_LINK, 0, question)[0]
-        families = link.get_attr("IFLA_AF_SPEC")
-        settings = families.get_attr("AF_INET") if families is not None else None
-        return bool(settings and settings["promote_secondaries"])
+        return LinkReply(self._kernel.request(_GET_LINK, 0, link_request(index))[0]).promotes_secondaries
 
     def set_up(self, interface: KernelInterface) -> None:
         """Bring an interface up. Raises KernelRefused."""
-        order = ifinfmsg()
-        order["index"], order["flags"], order["change"] = interface.index, _IFF_UP, _IFF_UP
         try:
-            self._kernel.request(_NEW_LINK, _ACK, order)
+            self._kernel.request(_NEW_LINK, _ACK, link_request(interface.index, set_flags=_IFF_UP))
         except OSError as error:
             raise KernelRefused(error.errno, f"cannot bring up {interface.name}: {error.strerror}") from error
 
     def _name(self, index: int) -> str:
         if not self._names:
-            links = self._kernel.request(_GET_LINK, _DUMP, ifinfmsg())
-            self._names = {link["index"]: str(link.get_attr("IFLA_IFNAME")) for link in links}
+            self._names = {link.index: link.name for link in self._links()}
         return self._names.get(index, "")
 
-    def _address(self, message: _Message, ip: str, *, first: bool) -> Address:
-        flags = message.get_attr("IFA_FLAGS") or message["flags"]
+    def _address(self, reply: AddressReply, *, first: bool) -> Address:
         return Address(
-            ip=ip,
-            peer=message.get_attr("IFA_ADDRESS") or ip,
-            prefix=message["prefixlen"],
-            interface=self._name(message["index"]),
-            index=message["index"],
-            label=message.get_attr("IFA_LABEL") or "",
-            tentative=bool(flags & _IFA_F_TENTATIVE),
-            duplicate=bool(flags & _IFA_F_DADFAILED),
-            automatic=not flags & _IFA_F_PERMANENT or message.get_attr("IFA_PROTO") in _KERNEL_PROTOCOLS,
+            ip=reply.ip,
+            peer=reply.peer,
+            prefix=reply.prefix,
+            interface=self._name(reply.index),
+            index=reply.index,
+            label=reply.label,
+            tentative=bool(reply.flags & _IFA_F_TENTATIVE),
+            duplicate=bool(reply.flags & _IFA_F_DADFAILED),
+            automatic=not reply.flags & _IFA_F_PERMANENT or reply.protocol in _KERNEL_PROTOCOLS,
             first=first,
-            marked=message.get_attr("IFA_PROTO") == _OWN_PROTOCOL,
+            marked=reply.protocol == _OWN_PROTOCOL,
         )
 
-    def _interface(self, link: _Message) -> KernelInterface:
-        mac = bytes.fromhex((link.get_attr("IFLA_ADDRESS") or "").replace(":", ""))
-        flags, details = link["flags"], link.get_attr("IFLA_LINKINFO")
+    def _interface(self, link: LinkReply) -> KernelInterface:
+        mac, flags = link.hardware_address, link.flags
         return KernelInterface(
-            name=link.get_attr("IFLA_IFNAME"),
-            index=link["index"],
+            name=link.name,
+            index=link.index,
             up=bool(flags & _IFF_UP),
             mac=mac if len(mac) == 6 else b"",
             resolves=len(mac) == 6 and not flags & (_IFF_LOOPBACK | _IFF_NOARP),
             has_link=bool(flags & _IFF_RUNNING),
-            kind=(details.get_attr("IFLA_INFO_KIND") or "") if details is not None else "",
+            kind=link.kind,
         )
 
-    def _routes(self, family: int) -> Iterator[_Message]:
-        """Yield the unicast routes of the main table."""
-        question = rtmsg()
-        question["family"] = family
-        for route in self._kernel.request(_GET_ROUTE, _DUMP, question):
-            if route["type"] == _UNICAST and route.get_attr("RTA_TABLE") == _MAIN_TABLE:
-                yield route
+    def _links(self) -> list[LinkReply]:
+        return [LinkReply(each) for each in self._kernel.request(_GET_LINK, _DUMP, link_request())]
+
+    def _addresses(self, family: int) -> list[AddressReply]:
+        return [AddressReply(each) for each in self._dump(_GET_ADDRESS, route_messages.address_request(family))]
+
+    def _dump(self, kind: int, request: bytes) -> list[bytes]:
+        """Return the addresses or routes of one address family, which is the first byte of requests and replies.
+
+        A kernel without IPv6 answers a request for that family with the entries of all other families.
+        """
+        return [each for each in self._kernel.request(kind, _DUMP, request) if each[0] == request[0]]
 
 
-def _is_connected(route: _Message) -> bool:
-    return bool(route["dst_len"]) and not (route.get_attr("RTA_GATEWAY") or route.get_attr("RTA_VIA"))
+def _enter_namespace(name: str, *, create: bool) -> None:
+    """Move this thread into a named network namespace. Raises OSError."""
+    path = os.path.join(_NAMESPACES, name)
+    if os.path.isfile(path):
+        with open(path, "rb", buffering=0) as namespace:
+            if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), _CLONE_NEWNET) != 0:
+                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    elif create:
+        netns.setns(name, flags=os.O_CREAT)
+    else:
+        raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
 
 
-def _address_message(index: int, ip: str, prefix: int, attributes: list[tuple[str, object]]) -> _Message:
-    message: _Message = ifaddrmsg()
-    message["family"] = socket.AF_INET6 if ":" in ip else socket.AF_INET
-    message["scope"] = _HOST_SCOPE if ip.startswith("127.") else 0
-    message["prefixlen"], message["index"], message["attrs"] = prefix, index, attributes
-    return message
+def _family(ip: str) -> int:
+    return socket.AF_INET6 if ":" in ip else socket.AF_INET
+
+
+def _packed(ip: str) -> bytes:
+    return socket.inet_pton(_family(ip), ip)
+
+
+def _address_message(index: int, ip: str, peer: str, prefix: int) -> bytes:
+    head = route_messages.address_request(_family(ip), index, prefix, _HOST_SCOPE if ip.startswith("127.") else 0)
+    return head + encode_attributes({route_messages.IFA_LOCAL: _packed(ip), route_messages.IFA_ADDRESS: _packed(peer)})
 
 
 def _covers(network: bytes, prefix: int, ip: bytes) -> bool:
@@ -423,20 +395,6 @@ def _covers(network: bytes, prefix: int, ip: bytes) -> bool:
 # The setting is changed through netlink, because /proc/sys is read-only in many containers.
 
 
-# linux/if_link.h, linux/ip.h
-_AF_SPEC = 26
-_INET_CONF = 1
-_PROMOTE_SECONDARIES = 20
-_NESTED = 0x8000
-
-
-def _promote_secondaries_request(index: int, *, promote: bool) -> bytes:
-    """Build the body of an RTM_SETLINK message that sets promote_secondaries on an interface. See rtnetlink(7)."""
-    value = _attribute(_PROMOTE_SECONDARIES, struct.pack("=I", promote))
-    inet = _attribute(socket.AF_INET | _NESTED, _attribute(_INET_CONF | _NESTED, value))
-    return struct.pack("=BxHiII", socket.AF_UNSPEC, 0, index, 0, 0) + _attribute(_AF_SPEC | _NESTED, inet)
-
-
 @contextmanager
 def _namespace_lock() -> Iterator[None]:
     """Hold a lock that is shared by all agents in this network namespace.
@@ -449,8 +407,3 @@ def _namespace_lock() -> Iterator[None]:
         yield
     finally:
         os.close(descriptor)
-
-
-def _attribute(kind: int, value: bytes) -> bytes:
-    """Encode a netlink attribute. The value's length must be a multiple of four, because no padding is added."""
-    return struct.pack("=HH", 4 + len(value), kind) + value
