@@ -11,7 +11,11 @@ import subprocess
 from pathlib import Path
 
 CODENAMES = {12: "bookworm", 13: "trixie"}
-NEW_NAMESPACES = ("unshare", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc")
+NEW_NAMESPACES = (
+    *("setpriv", "--pdeathsig", "KILL"),
+    *("unshare", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "--mount-proc"),
+)
+"""The prefix of a command whose mounts and processes disappear when it or its caller ends."""
 _BOOTSTRAP = r"""
 mkdir -p "$1/etc/dpkg/dpkg.cfg.d"
 echo force-unsafe-io >"$1/etc/dpkg/dpkg.cfg.d/lab"
