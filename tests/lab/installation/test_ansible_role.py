@@ -4,6 +4,7 @@ import re
 
 import pytest
 
+from tests.lab import debian_13
 from tests.lab.debian_site import DEADTIME_S, Site, machines
 from tests.manual import block
 
@@ -15,6 +16,8 @@ WATCHED = (
 )
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 CONTROL, NODES = "node4", ("node1", "node2", "node3")
+NEWEST = "ansible-core==2.22.*"
+"""The newest supported version. The oldest is Debian 12's package."""
 SECRET = "/lab/././power"
 """The lab's fence agent has no password, so the path of its socket is the secret."""
 SETTINGS = """\
@@ -55,6 +58,7 @@ def play(site: Site, command: str, *, changed: int, error: str = "", unreachable
     assert (bool(found), totals) == (True, [changed, bool(error), unreachable]), said[-6000:]
     assert error in said, said[-6000:]
     assert SECRET not in said
+    assert re.findall("DEPRECATION WARNING.*", said) == []
     assert not re.search(r"([a-z2-7]{8}-){5}", said)
     return said
 
@@ -131,6 +135,21 @@ def test_role_builds_and_maintains_exactly_one_cluster(engine: str) -> None:
             return
         reject_incomplete_runs(site, create)
         replace_first_node(site)
+        remove_node_and_reject_its_own_cluster(site, create)
+
+
+@pytest.mark.long(seconds=300, watches=WATCHED)
+def test_role_works_with_the_newest_ansible() -> None:
+    create = block("ansible.md", "for the first run only").text.strip()
+    with machines(4, packages=("openssh-server",), kind=debian_13.Debian13Node) as site:
+        debian_13.download_wheels(site.lab, NEWEST)
+        site.do("python3 -m venv venv; venv/bin/pip install --no-index --find-links /lab/wheels ansible-core", CONTROL)
+        site.do("ln -s /root/venv/bin/ansible-playbook /usr/bin", CONTROL)
+        prepare(site, "heartbeat")
+        build_and_correct_drift(site, create, block("ansible.md", "A normal run").text.strip())
+        remove_dead = block("ansible.md", "its services may run twice").text.strip()
+        site.do("sed /node3/d inventory.ini >two.ini", CONTROL)
+        play(site, remove_dead.replace("inventory.ini", "two.ini"), changed=0, error="it is a member")
         remove_node_and_reject_its_own_cluster(site, create)
 
 
