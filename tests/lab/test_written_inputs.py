@@ -7,10 +7,10 @@ import pytest
 
 from tests.lab.kept_inputs import KeptInputs, compare
 from tests.pacemaker import needs_peer
-from tests.seeds import BULK
+from tests.seeds import BULK, FULL
 
 pytestmark = pytest.mark.lab
-MOST = None if BULK else 750 if BULK else 250
+MOST = None if BULK else 750 if FULL else 250
 """How many to compare: the inputs of many tests are alike, and only distinct ones are kept."""
 
 
