@@ -18,6 +18,7 @@ TOOL = Tool(
     words=True,
     notes=f"""
 The default level is {compatibility.DEFAULT}. A change takes effect at once, on this machine only.
+Levels 0.1a and 0.1b stand for the first two of the three releases with version 0.1.0.
 The environment variable {compatibility.VARIABLE} overrides the stored level.
 """,
 )
@@ -34,10 +35,10 @@ def _print_or_set(call: ToolCall) -> int:
         call.print_text(f"{compatibility.level()}\n")
         return exit_codes.OK
     if (level := " ".join(words)) not in compatibility.LEVELS:
-        raise UsageError(f"invalid compatibility level {level!r}: expected {' or '.join(compatibility.LEVELS)}")
+        raise UsageError(f"invalid compatibility level {level!r}: expected one of {', '.join(compatibility.LEVELS)}")
     path = compatibility.level_file()
     if not (if_unset and path.exists()):
         make_directory(path.parent, 0o755)
         write_atomically(path, f"{level}\n".encode(), 0o644)
-        call.print_text(f"Compatibility level {level}: commands keep the exit codes and output of release {level}.0.\n")
+        call.print_text(f"Compatibility level {level}: commands keep the exit codes and output of that release.\n")
     return exit_codes.OK

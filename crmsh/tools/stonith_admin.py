@@ -257,7 +257,7 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
     for name in names:
         call.print_text(f"{name}\n")
     call.print_text(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
-    return exit_codes.OK
+    return exit_codes.NO_SUCH if not names and Conflict.EMPTY_LIST.is_old() else exit_codes.OK
 
 
 # --- registration

@@ -54,7 +54,7 @@ def test_an_invalid_argument_changes_nothing(stored, arguments):
 def test_an_invalid_file_is_reported_and_can_be_replaced(stored, capsys):
     stored.write_text("old\n")
     assert main([]) == 78
-    assert f"'old' in {stored}: expected 0.1 or 1.0" in capsys.readouterr().err
+    assert f"'old' in {stored}: expected one of 0.1a, " in capsys.readouterr().err
     assert (main(["0.1"]), level()) == (0, "0.1")
 
 
