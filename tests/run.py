@@ -15,7 +15,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
@@ -123,7 +123,7 @@ def stages(suite: selection.Suite) -> list[Stage]:
         Stage("format", (str(BIN / "ruff"), "format", "--check", "-q", "."), True, 0.5),
         Stage("imports", (str(BIN / "lint-imports"),), True, 0.5),
         Stage("docs", (str(BIN / "mkdocs"), "build"), False, 0.5),
-        Stage("types", (str(BIN / "mypy"),), False, 4),
+        Stage("types", (str(BIN / "mypy"),), False, 4, beside="lab"),
         Stage(
             "quick",
             pytest_at_once("tests/unit", "tests/transcripts", "tests/guards", "-m", selection.QUICK_MARKERS),
@@ -243,12 +243,12 @@ class Runner:
         for test in (test for stage in chosen for test in self._results(stage) if test.error):
             print(f"== failed before the interruption: {test.test}\n{test.error}", flush=True)  # noqa: T201
         outcomes: list[Outcome] = []
-        for stage in chosen:
-            if other := next((each for each in chosen if each.beside == stage.name), None):
-                with in_the_background(other, self._planned(other)) as background:
-                    outcomes += [self._finish(stage), self._finish(other, background)]
-            elif all(outcome.stage != stage for outcome in outcomes):
-                outcomes.append(self._finish(stage))
+        names = {stage.name for stage in chosen}
+        for stage in (stage for stage in chosen if stage.beside not in names):
+            with ExitStack() as stack:
+                others = [other for other in chosen if other.beside == stage.name]
+                started = [stack.enter_context(in_the_background(other, self._planned(other))) for other in others]
+                outcomes += [self._finish(stage), *map(self._finish, others, started)]
         return outcomes
 
     def _finish(self, stage: Stage, background: tuple[subprocess.Popen[bytes], Path] | None = None) -> Outcome:

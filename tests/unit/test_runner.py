@@ -209,6 +209,16 @@ def test_shared(cluster, number): ...
     assert tests[-1].cpu_seconds > 0.15
 
 
+@pytest.mark.slow
+def test_a_background_stage_runs_once_with_or_without_its_foreground_stage(tmp_path):
+    types = run.Stage("types", ("false",), False, 1, beside="lab")
+    lab = run.Stage("lab", ("true",), False, 1)
+    seeds = run.Stage("seeds", ("true",), False, 1, beside="lab")
+    runner = run.Runner("standard", tmp_path, retry=False)
+    outcomes = runner.run_stages([types, lab, seeds]) + runner.run_stages([seeds])
+    assert [(each.stage, each.ok) for each in outcomes] == [(lab, True), (types, False), (seeds, True), (seeds, True)]
+
+
 def test_more_labs_than_cpus_start_only_when_cpu_time_is_free(tmp_path, monkeypatch):
     samples = [1.0, 0.95, 0.3]
     monkeypatch.setattr(parallel_labs, "busy_share", lambda: samples.pop(0))
