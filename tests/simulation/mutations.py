@@ -4,6 +4,7 @@ FILE lists the mutations and is updated with the results, so an interrupted sear
 """
 
 import argparse
+import gc
 import json
 import multiprocessing
 import random
@@ -78,7 +79,8 @@ def _next_seeds(mutation: Mutation, usual: Sequence[int]) -> Sequence[int]:
 
 def fresh_processes(jobs: int) -> ProcessPoolExecutor:
     """Return a pool that runs each task in a new process, as `first_seen` requires."""
-    return ProcessPoolExecutor(jobs, multiprocessing.get_context("spawn"), max_tasks_per_child=1)
+    context = multiprocessing.get_context("spawn")
+    return ProcessPoolExecutor(jobs, context, gc.set_threshold, (50_000,), max_tasks_per_child=1)
 
 
 def main() -> int:
