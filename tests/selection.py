@@ -64,6 +64,8 @@ MEDIUM = (
     "unit/host/procedures/test_setup.py", "unit/host/procedures/test_state_owners.py",
     "unit/host/procedures/test_creation_and_restore.py", "unit/host/procedures/test_locking.py",
     "unit/host/procedures/test_remote_node_removal.py", "unit/host/procedures/test_stack_settings.py",
+    "unit/host/procedures/test_upgrade.py", "unit/host/test_upgrade_check.py", "unit/console/test_partial_access.py",
+    "unit/stonith/test_fencer_properties.py",
 )  # fmt: skip
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
 ALWAYS = ("lab/test_written_inputs.py",)
