@@ -13,6 +13,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
+import xdist
 
 from lab.namespaces.systemd_node import own_cgroup
 from tests import cpu_time, results
@@ -69,7 +70,7 @@ def _seconds(item: pytest.Item) -> float:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtestloop(session: pytest.Session):
     with ExitStack() as stack:
-        if hasattr(session.config, "workerinput") and (cgroup := own_cgroup()):
+        if not xdist.is_xdist_controller(session) and (cgroup := own_cgroup()):
             stack.enter_context(session.config.pluginmanager.get_plugin(cpu_time.PLUGIN).in_cgroup(cgroup))
         return (yield)
 
