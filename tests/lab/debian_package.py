@@ -24,7 +24,7 @@ from tests.run import ROOT
 RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
 """The released commit that the package upgrade tests start from by default."""
 KEPT = ROOT / "build/packages"
-KEPT_MAX = 4
+KEPT_MAX = 6
 SOURCES = re.findall(r'(?m)^sources="(.*)"', (ROOT / "run").read_text())[0].split()
 PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
 """The interpreter that the packages depend on."""
@@ -136,7 +136,7 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
         by_use = sorted((each for each in KEPT.iterdir() if each.is_dir()), key=lambda each: each.stat().st_mtime)
         for unused in [each for each in by_use if each.name not in released.RELEASES][:-KEPT_MAX]:
             shutil.rmtree(unused)
-        return next((KEPT / name).iterdir())
+        return next(filter(Path.is_file, (KEPT / name).iterdir()))
 
 
 def fetch(directory: Path, *names: str, backports: bool = False) -> None:

@@ -18,7 +18,7 @@ from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S
 from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
 from lab.outage import Recording
-from tests.lab import debian_13, debian_package
+from tests.lab import debian_13, debian_package, shared_install
 from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.manual import Block
 from tests.run import ROOT
@@ -113,15 +113,25 @@ class Site:
 
         If the package needs the tests' Python and the distribution has another version, install that Python.
         """
+        return self.bring(self._prepared_package(names, package))
+
+    def _prepared_package(self, names: Iterable[str], package: Path | None) -> Path:
         if isinstance(self[self.names[0]], debian_13.Debian13Node):
-            return self.bring(package or debian_13.package())
+            return package or debian_13.package()
         if not debian_package.PYTHON.exists():
             self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(debian_package.interpreter())}", names)
-        return self.bring(package or debian_package.current())
+        return package or debian_package.current()
 
-    def install(self, names: Iterable[str] = (), package: Path | None = None) -> None:
-        """Install the Pacekeeper package."""
-        self.everywhere(f"dpkg --force-unsafe-io --install {self.prepare_package(names, package)}", names)
+    def install(self, names: Iterable[str] = (), package: Path | None = None, *, shared: bool = True) -> None:
+        """Install the Pacekeeper package. With `shared`, new nodes share the libraries of this checkout's package."""
+        names = list(names or self.names)
+        file = self._prepared_package(names, package)
+        linked = [name for name in names if shared and not package and shared_install.link_libraries(file, self[name])]
+        if linked:
+            outline = self.bring(shared_install.outline(file))
+            self.everywhere(f"dpkg --force-unsafe-io {shared_install.DPKG_OPTION} --install {outline}", linked)
+        if others := [name for name in names if name not in linked]:
+            self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(file)}", others)
 
     def form(self, names: Sequence[str] = (), *, fencing: bool = True, engine: str = "") -> None:
         """Create a cluster with `init` and `join`. With `fencing`, also configure the fence device `power`."""

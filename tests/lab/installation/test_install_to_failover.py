@@ -15,7 +15,7 @@ LONG = pytest.mark.long(seconds=200, watches=("packages/", "host/install/", "tes
 @pytest.mark.parametrize("kind", [SystemdNode, pytest.param(Debian13Node, marks=LONG)], ids=["host", "debian-13"])
 def test_a_freshly_installed_cluster_fences_a_lost_node_and_fails_over(kind):
     with machines(2, kind=kind) as site:
-        site.install()
+        site.install(shared=False)
         links = "-i eth0 -i eth1" if kind is Debian13Node else ""
         invitation = join_line(site.do(f"pacekeeper crm cluster init -y {links}", "node1"))
         site.do(f"pacekeeper {invitation} -y", "node2")
