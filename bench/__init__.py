@@ -2,10 +2,9 @@
 
 Run one with `.venv/bin/python -m bench.NAME`:
 
-- `failover`: failover time after a power cut
+- `downtime`: the downtime after four kinds of event, with default settings and IPMI fencing, compared with Pacemaker 3
 - `engines`: failover, startup, idle cost and write latency on both cluster stacks
 - `shortest`: virtual IP failover and false alarms with minimal timeouts, compared with keepalived
-- `fencing`: the cluster's overhead before and after a fence agent runs
 - `sbd`: downtime with SBD fencing, compared with another version and with the drill's estimate
 - `postgresql`: the gap in a database's writes during switchover and failover, compared with Patroni
 - `cold_start`: startup time of three nodes

@@ -1,12 +1,11 @@
 """Measures failover on two nodes: the times from a power cut to detection, to the virtual IP, and to the web page.
 
-usage: python -m bench.failover [--runs N] [--only ours|ours-debian-agents|peer]
+The benchmarks that use this module run without fencing and with short timeouts, to expose the software's own overhead.
 
 The cluster keeps running between runs. The failed node is restarted, and the next power cut hits the node that took
 over, which is also the DC. A client connects to the virtual IP every 2 ms, and requests the page every 20 ms.
 """
 
-import argparse
 import sys
 import time
 from collections.abc import Callable
@@ -17,9 +16,8 @@ from typing import Protocol
 import msgspec
 
 from bench import service
-from bench.pacekeeper_cluster import EXAMPLE, Ours
-from bench.pacemaker_cluster import Peer, missing, versions
-from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
+from bench.pacekeeper_cluster import EXAMPLE
+from bench.reporting import print_line
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.outage import Kind, Recording, outage_after
@@ -48,38 +46,6 @@ class Move(msgspec.Struct, frozen=True):
     dead: int
     address: int
     page: int
-    was_coordinator: bool
-
-
-def main() -> int:
-    """Run the benchmark and print its results. Return 1 if a cluster fails."""
-    parser = argparse.ArgumentParser(prog="python -m bench.failover", description=__doc__)
-    parser.add_argument("--runs", type=int, default=10)
-    parser.add_argument("--only", choices=("ours", "ours-debian-agents", "peer"))
-    options = parser.parse_args()
-    clean_up_on_sigterm()
-    print_line(f"{machine()}\n{options.runs} power cuts of the active node, 2 nodes, times in ms from the cut")
-    moves: dict[str, list[Move]] = {}
-    try:
-        for title, key, make, provider in (
-            ("Pacekeeper", "ours", Ours, "pacekeeper"),
-            ("Pacekeeper, Debian's agents", "ours-debian-agents", Ours, "heartbeat"),
-            ("Pacemaker and Corosync", "peer", Peer, "heartbeat"),
-        ):
-            if options.only not in (None, key):
-                continue
-            reason = _missing(key, provider)
-            if reason:
-                print_line(f"skipped: {title}: {reason}")
-                continue
-            moves[title] = measure(make, provider, options.runs)
-    except KeyboardInterrupt:
-        return 130
-    except (LabError, TimeoutError) as error:
-        sys.stderr.write(f"failover: {error}\n")
-        return 1
-    print_line(report(moves))
-    return 0
 
 
 def measure(make: Callable[[Lab], Contestant], provider: str, runs: int) -> list[Move]:
@@ -128,44 +94,7 @@ def cut_in_turn(lab: Lab, cluster: Contestant, runs: int) -> list[Move]:
     return moves
 
 
-def report(moves: dict[str, list[Move]]) -> str:
-    """Format the median, minimum and maximum times, and their ratios between the products."""
-    rows = [("ms from the cut", "detection", "address", "page", "detection to address", "DC hit")]
-    for title, runs in moves.items():
-        rows.append(
-            (
-                title,
-                cell([move.dead for move in runs]),
-                cell([move.address for move in runs]),
-                cell([move.page for move in runs]),
-                cell([move.address - move.dead for move in runs]),
-                f"{sum(move.was_coordinator for move in runs)} of {len(runs)}",
-            )
-        )
-    *ours, peer = moves.values()
-    if ours and list(moves)[-1].startswith("Pacemaker"):
-        rows.append(
-            (
-                f"{list(moves)[-1]} / Pacekeeper",
-                ratio([move.dead for move in ours[0]], [move.dead for move in peer]),
-                ratio([move.address for move in ours[0]], [move.address for move in peer]),
-                ratio([move.page for move in ours[0]], [move.page for move in peer]),
-                ratio([move.address - move.dead for move in ours[0]], [move.address - move.dead for move in peer]),
-                "",
-            )
-        )
-    note = f"Pacemaker and Corosync: {versions()}\n" if "Pacemaker and Corosync" in moves else ""
-    return "\n" + table(rows) + note
-
-
-def _missing(key: str, provider: str) -> str:
-    if provider == "heartbeat" and not Path("/usr/lib/ocf/resource.d/heartbeat/IPaddr2").exists():
-        return "agents not found (Debian: resource-agents)"
-    return missing() if key == "peer" else ""
-
-
 def _cut(lab: Lab, cluster: Contestant, probe: Recording, active: str, survivor: str) -> Move:
-    coordinator = cluster.coordinator(survivor)
     cut = boottime_ms()
     lab.power_cut(active)
     deadline = time.monotonic() + ANSWER_S
@@ -177,9 +106,7 @@ def _cut(lab: Lab, cluster: Contestant, probe: Recording, active: str, survivor:
     lost = cluster.lost_at(survivor, cut)
     if lost is None:
         raise LabError(f"{survivor} took over, but did not log the loss of {active}")
-    return Move(
-        lost - cut, first_answer(probe, "address", cut), first_answer(probe, "page", cut), coordinator == active
-    )
+    return Move(lost - cut, first_answer(probe, "address", cut), first_answer(probe, "page", cut))
 
 
 def first_answer(probe: Recording, kind: Kind, cut: int) -> int:
@@ -208,7 +135,3 @@ def _answering(probe: Recording) -> None:
             raise LabError("all resources are running, but the web server is not responding")
         time.sleep(0.05)
     time.sleep(SETTLE_S)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
