@@ -264,6 +264,10 @@ class _Operation:
                 ordered_at[unit] = time.monotonic()
             if not due:
                 systemd.wait()
+        for unit, state in self._states(systemd, units).items():
+            if state.was_killed:  # systemd can then unload the unit, which saves two reloads in a recovery.
+                with contextlib.suppress(SystemdRefusal):
+                    systemd.reset_failed(unit)
         # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
         _reload_if_needed(systemd, units)
         if service.ask_script(UnitState("inactive")) is ScriptStatus.RUNS:  # It runs outside its unit.
