@@ -8,6 +8,7 @@ import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.systemd_node import unavailable
+from lab.postgresql.cluster import Database, cluster, missing
 from lab.single_node import Machine, wait_for
 from tests.lab import released
 from tests.lab.remote_nodes.test_remote_nodes import Site
@@ -112,6 +113,23 @@ def test_addresses_and_interfaces(shell):
         wait_for(f"{name} has failed", lambda name=name: fail_count(shell, name))
     assert [fail_count(shell, name) for name in cases] == [1] * len(cases)
     assert shell("crm_mon -1").count("Started node1") == len(cases)
+
+
+@pytest.mark.long(seconds=50, watches=(*WATCHES, "ocf/postgresql.py"))
+@pytest.mark.skipif(bool(missing()), reason=missing() or "-")
+def test_postgresql_crash_counts_once_and_a_switchover_does_not_count():
+    with cluster(2) as lab, closing(Database(lab)) as database:
+
+        def shell(line):
+            return lab["node2"].run(["sh", "-c", line], check=False).stdout.strip()
+
+        database.create()
+        database.switch_over(database.wait_until_redundant(), "node2")
+        assert (database.wait_until_redundant(), fail_count(shell, "db")) == ("node2", 0)
+        primary = Service(shell, "db", f"head -1 {shell('crm_resource -r db -g pgdata')}/postmaster.pid")
+        assert primary.failures_after("kill -KILL $pid") == 1
+        database.wait_until_redundant()
+        assert not database.violations()
 
 
 def job_on_remote_node(site):
