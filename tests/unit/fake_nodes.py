@@ -108,6 +108,7 @@ class FakeNodes:
         monkeypatch.setattr(run_on_nodes, "_run_with_fallback", self._run)
         monkeypatch.setattr(subprocess, "run", self._run_locally)
         monkeypatch.setattr(Client, "connect", lambda *_, **__: Client(lambda: _Connection(self)))
+        monkeypatch.setattr(LiveBackend, "is_filtered", lambda _: False)  # as for root, whoever runs the tests
         monkeypatch.setattr(time, "sleep", self._sleep)
         monkeypatch.setattr(time, "monotonic", lambda: self.cluster.now / 1000)
         monkeypatch.setattr(internal_errors, "report_unexpected", _raise_unexpected)
