@@ -136,7 +136,8 @@ def test_exit_reason_survives_any_amount_of_later_output(tmp_path: Path, said: s
 
 @pytest.mark.parametrize("name", ["OCF_RESKEY_plain", "OCF_RESKEY_not-for-a-shell"])
 def test_a_program_gets_every_variable_and_leads_its_own_group(tmp_path: Path, name: str) -> None:
-    told = script(tmp_path / "agent", "tr '\\0' '\\n' </proc/self/environ\nps -o pid=,pgid=,sid= -p $$\nls /proc/$$/fd")
+    ids = "cut -d' ' -f1,5,6 /proc/$$/stat"  # process, group and session
+    told = script(tmp_path / "agent", f"tr '\\0' '\\n' </proc/self/environ\n{ids}\nls /proc/$$/fd")
 
     async def body(worker: Worker) -> None:
         environment = {"PATH": os.environ["PATH"], name: "two words"}
