@@ -50,7 +50,7 @@ def addresses(monkeypatch):
     kernel = MagicMock(addresses=lambda _: list(present), interface=lambda _: ETH0, remove=present.remove)
     kernel.add.side_effect = lambda *_, **__: present.append(ADDRESS)
     kernel.__enter__.return_value = kernel
-    monkeypatch.setattr(IPaddr2, "Kernel", lambda _: kernel)
+    monkeypatch.setattr(IPaddr2, "Kernel", lambda _, **__: kernel)
     return present
 
 

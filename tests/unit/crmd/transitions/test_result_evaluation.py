@@ -185,6 +185,10 @@ def test_action_converts_to_an_operation_with_separate_meta_attributes() -> None
     operation = operation_of(action, "k")
 
     assert operation.parameters == {"ip": "10.0.0.1", "1": "x"}
-    assert operation.meta == {"CRM_meta_timeout": "9000", "CRM_meta_interval": "5000"}
+    assert operation.meta == {
+        "CRM_meta_timeout": "9000",
+        "CRM_meta_interval": "5000",
+        "CRM_meta_immediate_monitor": "true",
+    }
     assert (operation.interval_ms, operation.timeout_ms) == (5000, 9000)
     assert str(operation.agent) == "ocf:heartbeat:IPaddr2"
