@@ -36,9 +36,9 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note, render
 from ipc.module_command import module_command
+from ipc.system.compatibility_variable import level_environment
 from ipc.transport.unix_sockets import Listener
 from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
-from manage.common.compatibility import level_environment
 
 PRUNE_INTERVAL_S = 2.0
 """The interval between checks for connections whose session has ended."""

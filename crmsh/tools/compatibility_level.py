@@ -5,6 +5,7 @@ from __future__ import annotations
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
+from ipc.system.compatibility_variable import VARIABLE
 from manage.common import compatibility
 from manage.common.atomic_files import write_atomically
 from manage.common.option_parser import Option, UsageError
@@ -19,7 +20,7 @@ TOOL = Tool(
     notes=f"""
 The default level is {compatibility.DEFAULT}. A change takes effect at once, on this machine only.
 Levels 0.1a and 0.1b stand for the first two of the three releases with version 0.1.0.
-The environment variable {compatibility.VARIABLE} overrides the stored level.
+The environment variable {VARIABLE} overrides the stored level.
 """,
 )
 

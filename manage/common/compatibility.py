@@ -11,11 +11,11 @@ from enum import Enum, unique
 from pathlib import Path
 
 from ipc import exit_codes
-from ipc.files.node_directories import CONFIG_VARIABLE, NodeDirectories
+from ipc.files.node_directories import NodeDirectories
+from ipc.system.compatibility_variable import VARIABLE, level_environment
 from ipc.text.encodings import as_utf8
 from manage.common.tool_error import Failure
 
-VARIABLE = "PACEKEEPER_COMPATIBILITY"
 LEVELS = ("0.1a", "0.1b", "0.1", "1.0")
 """The levels, oldest first. Three releases had the version 0.1.0, and level 0.1 stands for the last one."""
 DEFAULT = "1.0"
@@ -98,7 +98,7 @@ def level_file() -> Path:
 
 def level() -> str:
     """Return the level from the environment or the file, or the default. Raises Failure if it is invalid."""
-    if value := os.environ.get(VARIABLE):
+    if value := level_environment().get(VARIABLE):
         return _checked(value, VARIABLE)
     path = level_file()
     try:
@@ -116,8 +116,3 @@ def _checked(value: str, source: str) -> str:
         expected = f"one of {', '.join(LEVELS)}"
         raise Failure(exit_codes.CONFIG, f"invalid compatibility level {value!r} in {source}: expected {expected}")
     return value
-
-
-def level_environment() -> dict[str, str]:
-    """Return the variables that give a child process with a clean environment the level of this process."""
-    return {name: os.environ[name] for name in (VARIABLE, CONFIG_VARIABLE) if name in os.environ}
