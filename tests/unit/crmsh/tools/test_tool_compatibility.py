@@ -184,7 +184,7 @@ def test_device_does_not_require_parameters_that_the_cluster_supplies() -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["crm_mon -1 -s", "crm_resource -W -r \x1b\udcff", "pacemakerd", "cibsecret get d fake"]
+    "line", ["crm_mon -1 --exclude nonsense", "crm_resource -W -r \x1b\udcff", "pacemakerd", "cibsecret get d fake"]
 )
 def test_error_is_well_formed_xml(call: Call, line: str) -> None:
     code, out, _ = call(f"{line} --output-as=xml")
