@@ -156,7 +156,7 @@ LEVEL = Level(
         Command("restart", cluster_services.restart, "restart [-F] [--all|NODE…]", "restart the cluster services",
                 arguments=("node",), repeat=True, example="restart n2"),
         Command("rolling-restart", cluster_rolling_restart.rolling_restart,
-                "rolling-restart [--reboot|--no-downtime] [--update COMMAND] [OPTION…] [NODE…]",
+                "rolling-restart [--reboot|--no-downtime] [--update COMMAND] [-y] [NODE…]",
                 "update and restart or reboot the nodes, one at a time",
                 arguments=("--reboot|--no-downtime|--update|--timeout|--detach|--dry-run|--status|--follow|--resume"
                            "|--abort", "node"),
