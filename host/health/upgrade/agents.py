@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.values.attribute_names import base_name
+from host.health.upgrade.changed_settings import dc_runs_0_1
 from host.health.upgrade.on_nodes import NOT_RUN
 from ipc.access.secret_masking import MASK
 from lrmd.agent_environment import exit_reason
@@ -88,17 +89,21 @@ def _try_agent(cluster: Cluster, primitive: Resource, node: Node, deadline: floa
     yield Finding.of(level, code, summary, cause, remedy=remedy, resources=(name,), node=node.name)
 
 
-def about_boot_addresses(document: Document, node: str) -> Iterator[Finding]:
-    """Report the virtual IPs that this node also adds at boot."""
+def about_boot_addresses(document: Document, node: Node) -> Iterator[Finding]:
+    """Report the virtual IPs that this node also adds at boot.
+
+    Version 0.1.0 recovered from such a boot. The installed agent does so only on the node that now has the address.
+    """
+    running = {each.base_id for each in node.running}
     resources = virtual_ips(document.root)
     for each in static_addresses():
         if each.ip in resources and each.interface != "lo":
             yield Finding.of(
-                RISK,
+                WRONG if dc_runs_0_1(document) and resources[each.ip] not in running else RISK,
                 "upgrade.boot-address",
-                f"the virtual IP {each.ip} of {resources[each.ip]} is also in {each.file} on {node}",
-                "the restart keeps the address, but a reboot of that node would interrupt the service",
+                f"the virtual IP {each.ip} of {resources[each.ip]} is also in {each.file} on {node.name}",
+                "a reboot of that node would interrupt or stop the service",
                 remedy=advise("Remove the address from that file, without restarting the network"),
                 resources=(resources[each.ip],),
-                node=node,
+                node=node.name,
             )

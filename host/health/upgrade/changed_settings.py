@@ -21,9 +21,14 @@ from stonith.device import MEANS_OFF, Device
 _LOG_ROTATION = Path("/etc/logrotate.d/ha-pacekeeper")
 
 
+def dc_runs_0_1(document: Document) -> bool:
+    """Return whether the DC runs version 0.1.0."""
+    return bool(document.root.xpath("configuration/crm_config//nvpair[@name='dc-version'][starts-with(@value,'0.1.')]"))
+
+
 def about_changed_settings(document: Document, node: str) -> Iterator[Finding]:
     """Report the affected settings if the DC runs version 0.1.0."""
-    if not document.root.xpath("configuration/crm_config//nvpair[@name='dc-version'][starts-with(@value, '0.1.')]"):
+    if not dc_runs_0_1(document):
         return
     if cluster_options(document).stonith_enabled:
         yield from _merged_levels(document)

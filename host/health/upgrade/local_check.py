@@ -61,7 +61,7 @@ def _findings(document: Document, name: str, deadline: float) -> Iterator[Findin
             yield Finding.of(WRONG, "upgrade.cannot-start", summary, error, node=name)
         yield from _about_configuration(document)
         yield from about_changed_settings(document, name)
-    yield from about_boot_addresses(document, name)
+    yield from about_boot_addresses(document, node)
     yield from about_agents(document, cluster, node, deadline)
 
 

@@ -132,6 +132,8 @@ primitive data ocf:pacekeeper:Filesystem device=/lab/disk directory=/mnt fstype=
 clone everywhere data
 primitive system ocf:pacekeeper:Filesystem device=tmpfs directory=/efi fstype=tmpfs {MONITOR}
 location home system 100: node1
+primitive listed ocf:pacekeeper:IPaddr2 ip={AT_BOOT} {MONITOR}
+location away listed inf: node2
 primitive spare stonith:fence_lab socket=/lab/power pcmk_host_list=node2 action=off
 """
 LEVELS = "".join(
@@ -148,12 +150,12 @@ def test_the_check_finds_what_the_new_version_rejects():
         site.do("crm -F configure load update -", stdin=REJECTED)
         site.do(f"cibadmin -C -o configuration -X '<fencing-topology>{LEVELS}</fencing-topology>'")
         site.wait("all are mounted", lambda: site.where("system") and site.where("everywhere") == site.names)
-        site.do(NODE_OPTION.format("sleeping"))
+        site.do(BOOT_CONFIGURATION + NODE_OPTION.format("sleeping"))
         old = versions(site)
 
         for output in site.everywhere(installation(site, debian_package.current())):
             assert "Do not restart this node" in output
-        harmful = {f"upgrade.{each}" for each in ("start", "probe", "cannot-start", "fencing-levels")}
+        harmful = {f"upgrade.{each}" for each in ("start", "probe", "cannot-start", "fencing-levels", "boot-address")}
         warning = ("upgrade.fencing-action", "risk")
         assert findings(site, "pacekeeper upgrade-check --json") == {warning, *((each, "wrong") for each in harmful)}
         assert findings(site, "crm cluster health --json") == {warning, *((each, "risk") for each in harmful)}
