@@ -128,7 +128,7 @@ def test_no_request_fails(commit, engine):
 
 
 REJECTED = f"""\
-primitive data ocf:pacekeeper:Filesystem device=/lab/disk directory=/mnt fstype=ext4 options=ro,loop {MONITOR}
+primitive data ocf:pacekeeper:Filesystem device=/lab/disk directory=/data fstype=ext4 options=ro,loop {MONITOR}
 clone everywhere data
 primitive system ocf:pacekeeper:Filesystem device=tmpfs directory=/efi fstype=tmpfs {MONITOR}
 location home system 100: node1
