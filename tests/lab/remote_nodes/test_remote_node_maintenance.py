@@ -83,11 +83,11 @@ def test_ca_rotation_keeps_resources_running_and_invalidates_old_certificates(ma
     lab.heal()
 
     # Broken off between the members: the machine obeys those with the new certificate, and the one with the old.
-    lab["node3"].run(["mkdir", f"{FILES}/member.pem.new"])
+    lab["node3"].run(["mount", "--bind", f"{FILES}/member.pem", f"{FILES}/member.pem"])  # It cannot be replaced.
     broken = lab["node1"].run(line.split(), check=False)
     assert ("repeat the command" in broken.stderr, "node3: " in broken.stderr) == (True, True), broken.stderr
     assert (opens("/run/old"), opens("/etc/ha.d")) == (True, True)
-    lab["node3"].run(["rmdir", f"{FILES}/member.pem.new"])
+    lab["node3"].run(["umount", f"{FILES}/member.pem"])
 
     lab["node2"].run(line.split())
     assert (opens("/run/old"), opens("/etc/ha.d")) == (False, True)
