@@ -429,7 +429,15 @@ _LAST_LEVEL = 1_000_000
 
 
 def fencing_topology(document: Document) -> tuple[FencingLevel, ...]:
-    """Return the fencing levels in document order.
+    """Return the fencing levels in document order."""
+    return tuple(
+        msgspec.structs.replace(parts[0], devices=tuple(dict.fromkeys(name for part in parts for name in part.devices)))
+        for parts in fencing_level_parts(document)
+    )
+
+
+def fencing_level_parts(document: Document) -> list[list[FencingLevel]]:
+    """Return the configured elements of each fencing level.
 
     A level with an invalid index is kept and given the highest index. If the level were dropped, the success of just
     one of its devices would count as successful fencing. For the same reason, and as in Pacemaker, elements with the
@@ -456,7 +464,4 @@ def fencing_topology(document: Document) -> tuple[FencingLevel, ...]:
     for level in levels:
         key = msgspec.structs.replace(level, id="", devices=(), target=level.target.lower())
         merged.setdefault(key, []).append(level)
-    return tuple(
-        msgspec.structs.replace(parts[0], devices=tuple(dict.fromkeys(name for part in parts for name in part.devices)))
-        for parts in merged.values()
-    )
+    return list(merged.values())

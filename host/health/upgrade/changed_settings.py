@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from cib.configuration import cluster_options, fencing_topology
+from cib.configuration import cluster_options, fencing_level_parts
 from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
 from heartbeat.environment_file import unit_options
@@ -47,11 +47,7 @@ def about_changed_settings(document: Document, node: str) -> Iterator[Finding]:
 
 
 def _merged_levels(document: Document) -> Iterator[Finding]:
-    levels: dict[tuple[object, ...], list[str]] = {}
-    for each in fencing_topology(document):
-        key = (each.target.lower(), each.target_pattern, each.target_attribute, each.target_value, each.index)
-        levels.setdefault(key, []).append(each.id)
-    for names in (each for each in levels.values() if len(each) > 1):
+    for names in ([each.id for each in parts] for parts in fencing_level_parts(document) if len(parts) > 1):
         yield Finding.of(
             WRONG,
             "upgrade.fencing-levels",
