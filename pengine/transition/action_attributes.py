@@ -138,7 +138,7 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
             continue
         attributes.setdefault("CRM_meta_" + name.replace("-", "_"), value)
     if resource is not None:
-        _add_resource_meta(attributes, resource)
+        add_resource_meta(attributes, resource)
         _add_guest_meta(attributes, resource, action)
         if cluster.state.as_run:
             _add_bundle_meta(attributes, resource)
@@ -149,7 +149,8 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
     described.attributes = attributes
 
 
-def _add_resource_meta(attributes: dict[str, str], resource: Resource) -> None:
+def add_resource_meta(attributes: dict[str, str], resource: Resource) -> None:
+    """Add the attributes that describe a resource's clone and container to its agent."""
     launcher: Resource | None = None
     current: Resource | None = resource
     while current is not None:

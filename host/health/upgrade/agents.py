@@ -26,6 +26,7 @@ from ocf.agent import Exit
 from ocf.lib.configured_addresses import static_addresses
 from ocf.lib.trial_run import try_probe, try_start
 from pengine.constants import PRIMITIVE, STOPPED
+from pengine.transition.action_attributes import add_resource_meta
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 _AGENT_S = 15.0
@@ -65,6 +66,7 @@ def _try_agent(cluster: Cluster, primitive: Resource, node: Node, deadline: floa
 
     def failure(action: str, *expected: int) -> str:
         operation = operation_on(cluster, primitive, action, node)
+        add_resource_meta(operation.meta, primitive)
         launch = finder().prepare(replace(operation, resource=primitive.id if primitive.settings.unique else name))
         if not (isinstance(launch, Launch) and launch.module) or MASK in operation.parameters.values():
             return ""
