@@ -59,7 +59,7 @@ def reboot(cluster, name):
 def change(cluster, number):
     before = cluster.world.reached["acknowledged changes"]
     cluster.clients.write_mark(number)
-    run(cluster, 2000)
+    run(cluster, 3000)  # Corosync needs 2.2 s for a new ring if it still ran on a node that was just powered off.
     assert cluster.world.reached["acknowledged changes"] == before + 1
 
 
