@@ -129,7 +129,8 @@ def test_no_request_fails(commit, engine):
 
 REJECTED = f"""\
 primitive data ocf:pacekeeper:Filesystem device=/lab/disk directory=/data fstype=ext4 options=ro,loop {MONITOR}
-clone everywhere data
+clone readers data
+location no-loop-devices readers rule -inf: defined #uname
 primitive system ocf:pacekeeper:Filesystem device=tmpfs directory=/efi fstype=tmpfs {MONITOR}
 location home system 100: node1
 primitive listed ocf:pacekeeper:IPaddr2 ip={AT_BOOT} {MONITOR}
@@ -149,7 +150,7 @@ def test_the_check_finds_what_the_new_version_rejects():
         site.do("truncate -s 8M /lab/disk; mkfs.ext4 -q /lab/disk")
         site.do("crm -F configure load update -", stdin=REJECTED)
         site.do(f"cibadmin -C -o configuration -X '<fencing-topology>{LEVELS}</fencing-topology>'")
-        site.wait("all are mounted", lambda: site.where("system") and site.where("everywhere") == site.names)
+        site.wait("the resources run", lambda: site.where("system") and site.where("listed"))
         site.do(BOOT_CONFIGURATION + NODE_OPTION.format("sleeping"))
         old = versions(site)
 
