@@ -162,6 +162,7 @@ def test_the_check_finds_what_the_new_version_rejects():
         assert findings(site, "crm cluster health --json") == {warning, *((each, "risk") for each in harmful)}
         assert "/etc/default/adopted:1: invalid" in site.ask("heartbeat restart")
         site.do(NODE_OPTION.format("default"))
+        site.do("crm -w -F configure delete data listed")  # The health check would stop the run first.
         for options in ("", "--no-downtime"):
             assert "is a system directory" in site.ask(f"crm cluster rolling-restart -y {options}")
         assert (versions(site), site.where("system")) == (old, ["node1"])
