@@ -70,8 +70,9 @@ def test_move_to_an_ineligible_node_is_rejected_with_a_reason(cluster: Cluster) 
     assert cluster.read() == before
 
 
-def test_command_fails_if_it_does_not_take_effect(tmp_path: Path) -> None:
+def test_command_fails_if_it_does_not_take_effect(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Nothing starts here, whatever is asked for."""
+    monkeypatch.setattr("manage.effects.watching.GRACE_S", 0)
     path = tmp_path / "cib.xml"
     off, on = 'in_ccm="false" crmd="offline" join="down" expected="down"', 'in_ccm="true" crmd="online" join="member"'
     path.write_text(TWO_NODES.replace(off, f'{on} expected="member"'))
