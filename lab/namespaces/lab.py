@@ -45,6 +45,7 @@ KEPT = "kept.json"
 DISK = "disk"
 AGENTS = Path(__file__).parent / "agents"
 POLL_S = 0.01
+IDLE_POLL_S = 0.2
 POLL_CPU_SHARE = 0.05
 """The share of one CPU that a long wait may spend on its condition."""
 BACKOFF_MAX_S = 1.5
@@ -410,7 +411,7 @@ class Lab:
 
         The nodes share one kernel and superblock, so a double mount would cause no visible corruption.
         """
-        while not self._watching.wait(POLL_S):
+        while not self._watching.wait(POLL_S if self.devices else IDLE_POLL_S):
             for device in self.devices:
                 holders = self.at_once(lambda node, device=device: node.mounted(device))  # type: ignore[misc]
                 if len(holders) > 1:

@@ -353,12 +353,12 @@ class Node:
     def mounted(self, device: str) -> bool:
         """Whether the block device is mounted in the node's mount namespace."""
         number = os.stat(device).st_rdev
-        wanted = f"{os.major(number)}:{os.minor(number)}"
+        wanted = f" {os.major(number)}:{os.minor(number)} /"
         try:
-            lines = Path(f"/proc/{self.pid}/mountinfo").read_text().splitlines()
+            with open(f"/proc/{self.pid}/mountinfo", "rb", buffering=0) as table:
+                return wanted.encode() in table.read()  # spaces within a field are escaped
         except (OSError, LabError):
             return False
-        return any(line.split()[2] == wanted for line in lines)
 
     def has_address(self, address: str) -> bool:
         """Whether an IPv4 address is configured on the node."""

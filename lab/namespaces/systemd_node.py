@@ -53,6 +53,8 @@ done
 mount -t proc proc "$R/proc"; mount -t sysfs sysfs "$R/sys" -o ro
 [ ! -e "$R/proc/sysrq-trigger" ] || mount --bind /dev/null "$R/proc/sysrq-trigger"
 for d in run tmp dev; do mount -t tmpfs tmpfs "$R/$d"; done
+mkdir -p "$R/run/systemd/system-generators"
+for name in $GENERATORS; do : >"$R/run/systemd/system-generators/systemd-$name-generator"; done
 chmod 755 "$R/dev"  # in a sticky directory not even root can redirect into a device that somebody else owns
 cat /proc/sys/kernel/random/uuid >"$R/run/boot_id"; mount --bind "$R/run/boot_id" "$R/proc/sys/kernel/random/boot_id"
 for d in "$PYTHON" "$VENV"; do [ -d "$R$d/bin" ] || { mkdir -p "$R$d"; mount --bind -o ro "$d" "$R$d"; }; done
@@ -77,6 +79,11 @@ _MASKED = (
     "systemd-sysusers.service", "systemd-timesyncd.service", "systemd-update-utmp.service",
 )  # fmt: skip
 """Units that would configure the host's kernel or are useless in a lab. An empty unit file masks each of them."""
+_MASKED_GENERATORS = (
+    "cryptsetup", "debug", "getty", "gpt-auto", "hibernate-resume", "integritysetup", "rc-local", "run",
+    "system-update", "veritysetup",
+)  # fmt: skip
+"""Generators for disks, terminals and kernel options, which a node does not have. They would slow down every reload."""
 BARE: Mapping[str, str | None] = {
     "multi-user.target": "[Unit]\nRequires=basic.target\nAfter=basic.target\n",
     "heartbeat.service": None,
@@ -216,6 +223,7 @@ class SystemdNode(Node):
             "PYTHON": sys.base_prefix,
             "VENV": sys.prefix,
             "NAME": self.name,
+            "GENERATORS": " ".join(_MASKED_GENERATORS),
         }
         return subprocess.Popen(
             ["sh", "-c", _BOOT],

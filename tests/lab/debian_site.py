@@ -43,6 +43,7 @@ class Site:
         self.lab = lab
         self._packages = packages
         self._units = units
+        self._sharing: set[str] = set()
         for name in lab.nodes:
             self._prepare(name)
 
@@ -127,6 +128,7 @@ class Site:
         names = list(names or self.names)
         file = self._prepared_package(names, package)
         linked = [name for name in names if shared and not package and shared_install.link_libraries(file, self[name])]
+        self._sharing = self._sharing - set(names) | set(linked)
         if linked:
             outline = self.bring(shared_install.outline(file))
             self.everywhere(f"dpkg --force-unsafe-io {shared_install.DPKG_OPTION} --install {outline}", linked)
@@ -136,12 +138,22 @@ class Site:
     def form(self, names: Sequence[str] = (), *, fencing: bool = True, engine: str = "") -> None:
         """Create a cluster with `init` and `join`. With `fencing`, also configure the fence device `power`."""
         first, *others = names or self.names
-        chosen = f" --engine {engine}" if engine else ""
-        self.do(f"pacekeeper crm cluster init -y{chosen}; crm cluster add --withdraw", first)
-        if engine != "corosync":  # Corosync's default timeouts are long enough
+        for name in self._sharing & {first, *others}:
+            shared_install.register_diversions(self[name], keeps_corosync=engine == "corosync")
+        init = "pacekeeper crm cluster init -y" + (f" --engine {engine}" if engine else "")
+        if engine == "corosync":  # Corosync's default timeouts are long enough
+            invitation = self.do(init, first)
+        elif first in self._sharing:
+            invitation = self.do(f"{init} --deadtime {DEADTIME_S}", first)
+        else:  # releases before 1.0.0 lack that option
+            invitation = ""
+            self.do(f"{init}; crm cluster add --withdraw", first)
             self.be_patient(first)
         for name in others:
-            self.do(f"pacekeeper {join_line(self.do('crm cluster add', first))} -y", name)
+            self.do(f"pacekeeper {join_line(invitation or self.do('crm cluster add', first))} -y", name)
+            invitation = ""
+        if invitation:
+            self.do("crm cluster add --withdraw", first)
         self.wait_online(first, *others, on=first)
         if fencing:
             hosts = " ".join(self.names)

@@ -16,6 +16,15 @@ HOME = Path("usr/lib/pacekeeper")
 LIBRARIES = HOME / "packaged/lib"
 DPKG_OPTION = f"--path-exclude='/{LIBRARIES}/*'"
 """Prevents dpkg from replacing the links with the empty files of `outline`."""
+_REGISTER_DIVERSIONS = """\
+import sys
+from host.install.command_links import PACKAGE, _aside, programs
+with open("/var/lib/dpkg/diversions", "r+") as database:
+    known = database.read().splitlines()
+    for path in programs():
+        if str(path) not in known and not path.name.startswith(tuple(sys.argv[1:])):
+            print(path, _aside(path), PACKAGE, sep="\\n", file=database)
+"""
 
 
 def link_libraries(package: Path, node: Node) -> bool:
@@ -25,6 +34,11 @@ def link_libraries(package: Path, node: Node) -> bool:
     node.run(["mkdir", "-p", f"/{LIBRARIES.parent}"])  # the overlay shows the host's writes only in a known directory
     subprocess.run(["cp", "-al", _unpacked(package) / "lib", node.file(str(LIBRARIES))], check=True)
     return True
+
+
+def register_diversions(node: Node, *, keeps_corosync: bool) -> None:
+    """Register the diversions that `init` or `join` is about to need, which saves about 90 runs of dpkg-divert."""
+    node.run([f"/{HOME}/current/bin/python3", "-Ic", _REGISTER_DIVERSIONS, *["corosync"] * keeps_corosync])
 
 
 def outline(package: Path) -> Path:
