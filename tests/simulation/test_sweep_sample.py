@@ -1,5 +1,8 @@
 """The sweep's plans pass, and no service is activated twice even if the scheduler omits stops."""
 
+import subprocess
+import sys
+
 import pytest
 
 from tests.seeds import BULK
@@ -21,3 +24,10 @@ def test_plan_passes(plan):
 def test_omitted_stops_cause_no_double_activation():
     run = sweep("sample", "--omit-stops")
     assert run.returncode == 0, run.stdout + run.stderr
+
+
+def test_an_ordinary_user_can_run_the_sweep():
+    program = "import os, runpy; os.geteuid = lambda: 1000; runpy.run_module('lab.sweep', run_name='__main__')"
+    command = [sys.executable, "-c", program, "show", "group", "idle", "passon"]
+    run = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert run.stdout.endswith("passed\n"), run.stdout + run.stderr
