@@ -27,13 +27,13 @@ meta-data)
     echo '</actions></resource-agent>'
     ;;
 start)
-    sleep "${OCF_RESKEY_seconds:-2}"
+    sleep "${OCF_RESKEY_seconds:-4}"
     guest start
     echo 0 >"$state"
     journal up
     ;;
 promote)
-    sleep "${OCF_RESKEY_seconds:-2}"
+    sleep "${OCF_RESKEY_seconds:-4}"
     echo 8 >"$state"
     journal promoted
     ;;

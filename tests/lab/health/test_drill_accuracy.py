@@ -35,7 +35,7 @@ THREE = "slow a\nslow b\nslow c\n"
 SPREAD = THREE + "location la a 100: node1\nlocation lb b 100: node2\nlocation lc c 100: node3\n"
 SITES = {
     "constraints": (3, {
-        "balanced by their number": THREE + "slow d seconds=4",
+        "balanced by their number": THREE + "slow d seconds=8",
         "a group, and second choices": WEB + "slow a\nlocation l1 web 100: node1\nlocation l2 web 50: node3\n"
         "location l3 a 100: node2\nlocation l4 a -inf: node1",
         "a chain of orders": SPREAD + "order o Mandatory: a b c",
@@ -218,7 +218,7 @@ class Site:
         self.settle()
 
 
-@pytest.mark.long(seconds=280, watches=("manage/drill",))
+@pytest.mark.long(seconds=400, watches=("manage/drill",))
 @pytest.mark.parametrize("name", SITES)
 def test_each_node_loss_has_the_predicted_placement_and_downtime(name):
     if reason := available():
