@@ -60,12 +60,8 @@ MEDIUM = (
     "unit/lrmd/test_error_lines.py", "unit/manage/test_import_cman.py", "unit/manage/test_import_keepalived.py",
     "unit/manage/test_log_variants.py", "unit/ocf/test_agent.py", "unit/test_administration_pages.py",
     "unit/test_entry_points.py", "unit/test_manual_advanced_examples.py",
-    "unit/host/procedures/test_node_removal.py", "unit/host/procedures/test_rolling_restart.py",
-    "unit/host/procedures/test_setup.py", "unit/host/procedures/test_state_owners.py",
-    "unit/host/procedures/test_creation_and_restore.py", "unit/host/procedures/test_locking.py",
-    "unit/host/procedures/test_remote_node_removal.py", "unit/host/procedures/test_stack_settings.py",
-    "unit/host/procedures/test_upgrade.py", "unit/host/test_upgrade_check.py", "unit/console/test_partial_access.py",
-    "unit/stonith/test_fencer_properties.py",
+    "unit/host/procedures/", "unit/host/test_upgrade_check.py", "unit/console/test_partial_access.py",
+    "unit/stonith/test_fencer_properties.py", "unit/crmd/daemon/test_controller.py", "unit/crmd/transitions/",
 )  # fmt: skip
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
 ALWAYS = ("lab/test_written_inputs.py",)
