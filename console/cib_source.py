@@ -81,6 +81,8 @@ class LoadedCib(Struct, frozen=True):
     failover: tuple[ServiceFailover, ...] = ()
     """The failover readiness that those checks found."""
     replication: tuple[ReplicaStatus, ...] = ()
+    size: int = 0
+    """The size in bytes that a running cluster's CIB had when it was last sent in full."""
 
 
 class ConnectionStatus(Struct, frozen=True):

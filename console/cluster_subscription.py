@@ -508,6 +508,7 @@ class ClusterFeed:
             checked=self._checked,
             failover=decode_failover(self._failover),
             replication=decode_replication(self._replication),
+            size=self._sent.size,
         )
 
     def _read_soon(self) -> None:

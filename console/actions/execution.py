@@ -12,6 +12,7 @@ from cib.tree.xml import parse_xml
 from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
 from console.actions.job_records import DONE, FAILED, Change, Job
+from console.actions.memory_check import require_memory
 from console.actions.move_destinations import MOVES, SWITCHOVER, promoted_nodes
 from crmd.client import Client, ClientError
 from ipc import exit_codes
@@ -90,6 +91,7 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[
             with backend.client():
                 backend = (_PartialViewBackend if job.sees_a_part else _NotifyingBackend)(backend, lambda: None)
                 watch = ChangeWatch(backend)
+                require_memory(len(watch.data), job.command)
                 _work(backend, job, kind, keep, watch.data)
                 if not kind.leads_nowhere:
                     _await_verdict(watch, job)

@@ -12,6 +12,7 @@ from cib.document import Document
 from console.actions.catalogue import command_of, danger_warning, title_of
 from console.actions.definitions import ActionDefinition, Order, simulate_action
 from console.actions.dry_run import MemoryBackend
+from console.actions.memory_check import require_memory
 from console.actions.move_destinations import MOVES
 from console.actions.node_actions import FENCING_ACTIONS
 from console.cluster_snapshot import Snapshot
@@ -75,6 +76,7 @@ def name_of_cluster(snapshot: Snapshot) -> str:
 
 def preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
+    require_memory(snapshot.reading.size, command_of(order, kind))
     with paused_gc():
         return _preview(snapshot, order, kind)
 

@@ -19,8 +19,14 @@ def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup"
             group = groups / line[4:]
             most, now = _text(group / "memory.max").strip(), _text(group / "memory.current").strip()
             if is_number(most) and is_number(now):
-                found.append(int(most) - int(now))
+                found.append(int(most) - int(now) + _page_cache(group))
     return min(found, default=1 << 40)
+
+
+def _page_cache(group: Path) -> int:
+    """Return the cached file data that counts towards a cgroup's usage, but that the kernel can reclaim."""
+    counters = (line.partition(" ") for line in _text(group / "memory.stat").splitlines())
+    return sum(int(value) for name, _, value in counters if name in ("active_file", "inactive_file"))
 
 
 def _text(path: Path) -> str:

@@ -38,6 +38,8 @@ class CibSubscription:
         """The controller's latest state, if the caller sets it. It supplies the membership that ACLs hide."""
         self.trouble = ""
         """The error from the last update that could not be applied."""
+        self.size = 0
+        """The size of the last full CIB in bytes."""
         self.too_large = ""
         """The size of the CIB if there is not enough memory to parse it. Otherwise empty."""
         self.is_missing = False
@@ -54,7 +56,7 @@ class CibSubscription:
                 return
             self.news.record_patch(message.patch, now)
         else:
-            self.is_missing = False
+            self.is_missing, self.size = False, len(message.xml)
             is_too_large = self.followed is None and len(message.xml) * READ_MAX > memory_left()
             self.too_large = f"{len(message.xml) >> 20} MiB" if is_too_large else ""
         if not self.too_large:
