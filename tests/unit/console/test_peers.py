@@ -123,9 +123,7 @@ def test_timeouts_and_oversized_responses_are_reported(tmp_path: Path, monkeypat
 def test_a_node_without_a_console_is_reported(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
-    async def play() -> None:
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            port = listener.getsockname()[1]
+    async def play(port: int) -> None:
         async with served(tmp_path, port=port) as (here, _):
             token = here.people.log_in("alice", int(time.time()))
             visitor = await here.subjects.request_context(LoggedIn(0, "alice"), token, "127.0.0.1")
@@ -133,7 +131,9 @@ def test_a_node_without_a_console_is_reported(tmp_path: Path) -> None:
             with pytest.raises(Failure, match="cannot query the console of localhost: no console is running there"):
                 await visitor.ask("localhost", "/api/v1/health")
 
-    asyncio.run(play())
+    with socket.socket() as reserved:  # It refuses connections, and no server can take its port.
+        reserved.bind(("127.0.0.1", 0))
+        asyncio.run(play(reserved.getsockname()[1]))
 
 
 @asynccontextmanager

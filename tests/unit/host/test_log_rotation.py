@@ -31,7 +31,7 @@ def test_rotation_reopens_the_log_and_leaves_edits_pending(nodes) -> None:  # no
     log = node.directories.log / "ha-log"
     log.rename(f"{log}.1")
     log_rotation.reopen_logs(node.directories)
-    assert log.exists()
+    wait_for("the writer thread reopens the log", log.exists)
     assert node.reload().changes == ("key 1: changed",)
 
 
