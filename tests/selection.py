@@ -115,9 +115,9 @@ def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
     if plan.only is not None:
         return [item for item in items if {item.nodeid, item.nodeid.partition("::")[0]} & plan.only]
     if plan.suite == "bulk":
-        return [item for item in items if _smallest_suite(item) == "bulk" or _is_randomised(item)]
+        return [item for item in items if _is_left_to_bulk(item) or _is_randomised(item)]
     if plan.suite == "full":
-        return [item for item in items if _smallest_suite(item) != "bulk"]
+        return [item for item in items if not _is_left_to_bulk(item)]
     items = [item for item in items if _smallest_suite(item) == plan.suite or _is_listed(item, ALWAYS)]
     long = {
         item: turns.Long(
@@ -145,6 +145,10 @@ def unmatched_watches(item: pytest.Item) -> list[str]:
 def _matches_a_file(root: Path, prefix: str) -> bool:
     paths = chain(root.glob(f"{prefix}*"), root.glob(f"{prefix}*/**/*"))
     return any(path.is_file() and path.suffix != ".pyc" for path in paths)  # a renamed package leaves its bytecode
+
+
+def _is_left_to_bulk(item: pytest.Item) -> bool:
+    return bool(item.get_closest_marker("bulk") or item.get_closest_marker("emulated"))
 
 
 def _is_randomised(item: pytest.Item) -> bool:

@@ -30,6 +30,7 @@ def test_a_seed_satisfies_all_invariants(number):
     seconds=30, watches=("heartbeat/corosync/", "heartbeat/messaging_layer.py", "lab/simulator/corosync/")
 )
 @pytest.mark.timeout(0)
+@pytest.mark.bulk
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
     results = run_fresh("corosync", 2000, ON_COROSYNC) if BULK else run_many(ON_COROSYNC[4:100], JOBS, None)
     assert not failures(results), summary(failures(results))

@@ -38,7 +38,7 @@ BULK_SEEDS = 10_000
 REGRESSIONS = [int(line.split("#")[0]) for line in (Path(__file__).parent / "regressions.txt").read_text().splitlines()]
 NEWEST = 10
 """So many of them are in every run. The others' faults have tests of their own, and they run in turn."""
-IN_TURN = [pytest.param(seed, marks=pytest.mark.long(seconds=4)) for seed in REGRESSIONS[:-NEWEST]]
+IN_TURN = [pytest.param(seed, marks=[pytest.mark.long(seconds=4), pytest.mark.bulk]) for seed in REGRESSIONS[:-NEWEST]]
 
 
 @pytest.mark.parametrize("seed", [*IN_TURN, *REGRESSIONS[-NEWEST:]])
@@ -48,6 +48,7 @@ def test_a_regression_seed_satisfies_all_invariants(seed: int) -> None:
 
 
 @pytest.mark.timeout(0)
+@pytest.mark.bulk
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
     """The same ones in every ordinary run; with `--bulk`, and by `python -m lab.simulator`, fresh ones."""
     results = run_fresh("plain", BULK_SEEDS, range(SEEDS)) if BULK else run_many(ORDINARY_SEEDS, JOBS, None)
@@ -57,6 +58,7 @@ def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
 
 
 @pytest.mark.timeout(0)
+@pytest.mark.bulk
 def test_combined_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
     seeds = [COMBINED[each] for each in (4, 11, 12, 14, 29, 57)]
     results = run_fresh("combined", BULK_SEEDS // 20, COMBINED) if BULK else run_many(seeds, JOBS, None)

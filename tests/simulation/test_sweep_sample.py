@@ -21,6 +21,7 @@ def test_plan_passes(plan):
 
 
 @pytest.mark.long(seconds=100, watches=("crmd/dc/", "lab/sweep/"))
+@pytest.mark.bulk
 def test_omitted_stops_cause_no_double_activation():
     run = sweep("sample", "--omit-stops")
     assert run.returncode == 0, run.stdout + run.stderr

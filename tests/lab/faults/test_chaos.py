@@ -34,6 +34,7 @@ ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
     ids=["two-fenced", "three-fenced", "two-unfenced"],
 )
 @pytest.mark.both_engines(seconds=50)
+@pytest.mark.bulk
 def test_cluster_converges_after_random_faults(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
     with chaos_cluster(make_cluster, count, fencing) as (lab, chaos, judge):
         for _ in range(ROUNDS):

@@ -19,6 +19,7 @@ WATCHED = ("ocf/postgres", "lab/postgresql/")
 @pytest.mark.timeout(0)
 @pytest.mark.long(seconds=160, watches=WATCHED)
 @pytest.mark.parametrize("count", [2, 3])
+@pytest.mark.bulk
 def test_the_database_survives_random_faults(count):
     """In an ordinary run, the two cluster sizes share one fault of each kind."""
     rounds = soak.plan(first_seed("the PostgreSQL soak"), 200 if BULK else len(KINDS))[count % 2 :: 2]

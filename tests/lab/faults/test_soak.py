@@ -21,6 +21,7 @@ PostgresSession("{ADDRESS}", 10).query("delete from rows where number = 7")
 
 @pytest.mark.timeout(600 + MINUTES * 60)
 @pytest.mark.long(seconds=70, watches=("lab/soak/", "crmd/dc/", "crmd/incidents/"))
+@pytest.mark.bulk
 def test_a_database_keeps_every_acknowledged_row_under_faults(capsys: pytest.CaptureFixture[str]) -> None:
     if reason := lacking():
         pytest.skip(f"no soak can run here: {reason}")
@@ -43,6 +44,7 @@ def test_a_database_keeps_every_acknowledged_row_under_faults(capsys: pytest.Cap
 
 @pytest.mark.timeout(900 + MINUTES * 60)
 @pytest.mark.long(seconds=120, watches=("lab/soak/", "crmd/dc/", "remoted/"))
+@pytest.mark.bulk
 def test_the_combined_soak_passes_and_detects_a_guest_that_runs_twice():
     if reason := lacking() or corosync.missing() or containers.missing():
         pytest.skip(reason)
