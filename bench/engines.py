@@ -8,6 +8,8 @@ call that changes the configuration. Failover is measured as in bench.failover.
 """
 
 import argparse
+import os
+import signal
 import statistics
 import sys
 from collections.abc import Callable
@@ -38,6 +40,7 @@ class Measured(msgspec.Struct, frozen=True):
 
     start_ms: int
     pss_mib: float
+    pss_with_tools_mib: float
     percent: float
     write_ms: float
     moves: list[Move]
@@ -50,6 +53,7 @@ ROWS: dict[str, Callable[[Measured], list[float]]] = {
     "power cut to web page, ms": lambda one: [move.page for move in one.moves],
     "start, ms": lambda one: [one.start_ms],
     "idle memory, PSS MiB": lambda one: [one.pss_mib],
+    "with the tool server, PSS MiB": lambda one: [one.pss_with_tools_mib],
     "idle CPU, % of a core": lambda one: [one.percent],
     "configuration change, ms": lambda one: [one.write_ms],
 }
@@ -96,12 +100,16 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
         start_ms = boottime_ms() - begun
         print_line(f"  started in {start_ms} ms")
         node = lab[failover.active_node(lab)]
-        if isinstance(cluster, Ours):
-            start_tool_server(node)
-        held, percent = memory.measure_node(node, "idle", seconds)
+        server = start_tool_server(node) if isinstance(cluster, Ours) else None
+        with_tools, percent = memory.measure_node(node, "idle", seconds)
         write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
         print_line(f"  a write: {write_ms:.1f} ms")
-        return Measured(start_ms, held.pss_kib / 1024, percent, write_ms, failover.cut_in_turn(lab, cluster, runs))
+        held = with_tools
+        if server is not None:
+            os.kill(server, signal.SIGTERM)  # instead of waiting for minutes until it exits
+            held, _ = memory.measure_node(node, "without the tool server", 1)
+        moves = failover.cut_in_turn(lab, cluster, runs)
+        return Measured(start_ms, held.pss_kib / 1024, with_tools.pss_kib / 1024, percent, write_ms, moves)
 
 
 def report(found: dict[str, Measured]) -> str:

@@ -34,9 +34,9 @@ def launchers_installed() -> bool:
 
 
 class ToolsProcess(HelperProcess):
-    """Starts the optional tool server when a tool is first used, and restarts it if it exits.
+    """Starts the optional tool server whenever a tool is used and the server is not running.
 
-    The server is the node's largest process, and many nodes never run a tool.
+    The server is the node's largest process, and many nodes rarely run a tool. It exits with code 0 when it is unused.
     """
 
     def __init__(self, path: Path, note: Callable[[Note], None], command: Sequence[str] = ()) -> None:
@@ -54,8 +54,9 @@ class ToolsProcess(HelperProcess):
                     await called.wait()
                     await asyncio.sleep(BEGIN_S)
                     code = await self.run(self._command)
-                text = "the helper process for command-line tools exited and will be restarted"
-                self._note(Note("warning", "tools.ended", text, {"exit": code}))
+                if code != 0:
+                    text = "the helper process for command-line tools exited and will be restarted"
+                    self._note(Note("warning", "tools.ended", text, {"exit": code}))
             except OSError as error:
                 text = (
                     f"cannot start the helper process for command-line tools, so they will start more slowly: {error}"

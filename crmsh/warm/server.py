@@ -28,6 +28,8 @@ MODULES = (
 """Modules that the tools import lazily, preloaded here."""
 READY = 2
 """The number of idle workers. Each uses over 1 MiB, and is replaced as soon as it accepts a call."""
+UNUSED_S = 300.0
+"""After this time without a call, the server exits to free its memory. The next call starts it again."""
 CALLERS_MAX = 128
 """The listen backlog."""
 GC_THRESHOLD = 50_000
@@ -50,7 +52,7 @@ INSTALLED = _stamp()
 
 
 def main() -> None:
-    """Run the server that executes command-line tools in pre-forked workers, until standard input is closed."""
+    """Execute command-line tools in pre-forked workers, until standard input is closed or the server is unused."""
     reset_priority()
     os.chdir("/")
     os.umask(0o077)
@@ -77,7 +79,7 @@ def main() -> None:
     listener.listen(CALLERS_MAX)
     listener.setblocking(False)
     try:
-        worker_pool.run_pool(listener, serve_call, READY, end=0)
+        worker_pool.run_pool(listener, serve_call, READY, end=0, unused_s=UNUSED_S)
     finally:
         path.unlink(missing_ok=True)
 

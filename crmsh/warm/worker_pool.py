@@ -18,10 +18,11 @@ CallHandler = Callable[[socket.socket, Callable[[], object]], None]
 _PID = struct.Struct("i")
 
 
-def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: int) -> None:
+def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: int, unused_s: float) -> None:
     """Keep idle worker processes available to run command-line tools.
 
-    `ready` is the number of idle workers to maintain. Return when the file descriptor `end` becomes readable.
+    `ready` is the number of idle workers to maintain. Return when the file descriptor `end` becomes readable, or
+    when no tool has run for `unused_s`. A worker that accepts a call at that moment still completes it.
     """
     taken, taker = os.pipe()
     end_of_all, lifeline = os.pipe()
@@ -41,7 +42,10 @@ def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: i
             pidfd = os.pidfd_open(pid)
             processes[pidfd] = pid
             poller.register(pidfd, select.POLLIN)
-        for descriptor, _ in poller.poll():
+        events = poller.poll(unused_s * 1000)
+        if not events and len(processes) == len(waiting):
+            return
+        for descriptor, _ in events:
             if descriptor == end:
                 return
             if descriptor == taken:

@@ -10,13 +10,14 @@ from crmd.daemon import cli_server_process
 from ipc.log.record import Note
 
 
-def test_server_is_restarted_and_exits_with_the_controller(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("code", "events"), [(1, ["tools.ended"]), (0, [])])
+def test_server_is_restarted_and_exits_with_the_controller(tmp_path, monkeypatch, code, events) -> None:
     monkeypatch.setattr(cli_server_process, "BEGIN_S", 0.0)
     monkeypatch.setattr(cli_server_process, "PAUSE_S", 0.01)
     notes: list[Note] = []
     mark = tmp_path / "pid"
     # The first one ends at once; the second one stays as long as its standard input.
-    program = f"test -e {tmp_path}/first && {{ echo $$ >{mark}; exec cat; }}; touch {tmp_path}/first"
+    program = f"test -e {tmp_path}/first && {{ echo $$ >{mark}; exec cat; }}; touch {tmp_path}/first; exit {code}"
 
     async def live() -> int:
         task = asyncio.create_task(
@@ -29,7 +30,7 @@ def test_server_is_restarted_and_exits_with_the_controller(tmp_path: Path, monke
                 with socket.socket(socket.AF_UNIX) as caller:
                     caller.connect_ex(str(tmp_path / "s"))
                 await asyncio.sleep(0.01)
-        assert [note.event for note in notes] == ["tools.ended"]
+        assert [note.event for note in notes] == events
         assert Path(f"/proc/{int(text)}").exists()
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

@@ -172,6 +172,21 @@ def test_tool_exits_when_its_launcher_is_killed(place: Place, tmp_path: Path) ->
     _gone(pid)
 
 
+def test_an_unused_server_exits_but_not_while_a_tool_runs(cold: Place, tmp_path: Path) -> None:
+    mark = tmp_path / "pid"
+    cold.serve("server.UNUSED_S = 3")
+    with subprocess.Popen([cold.bin / "sleep", "60", mark], env=cold.environment) as launcher:
+        _written(mark)
+        with pytest.raises(subprocess.TimeoutExpired):
+            cold.server.wait(4)
+        workers = cold.workers()
+        launcher.terminate()
+    assert cold.server.wait(WAIT_S) == 0
+    for pid in workers:
+        _gone(pid)
+    assert cold.call("count").stdout.startswith("by itself")
+
+
 def test_signal_interrupts_a_blocked_read() -> None:
     def heard(*_signal: object) -> None:
         raise InterruptedError
