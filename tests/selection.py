@@ -47,20 +47,17 @@ STANDARD = (
 """The slow tests that `./run test` includes so that every layer is represented. `--extended` runs the others."""
 MEDIUM = (
     "unit/crmsh/configuration/test_commit_dialogues.py",
-    "unit/cib/test_posix_pattern.py", "unit/cib/test_upgrade.py", "unit/console/test_acting.py",
-    "unit/console/test_draft_api.py", "unit/console/test_emergencies.py", "unit/console/test_live.py",
-    "unit/console/test_pages.py", "unit/console/test_simulator.py", "unit/console/test_status_page.py",
-    "unit/console/test_terminal.py",
-    "unit/crmd/membership/test_many_members.py", "unit/crmd/clients/test_remote_clients.py",
+    "unit/cib/test_posix_pattern.py", "unit/cib/test_upgrade.py", "unit/console/", "unit/crmsh/cluster/",
+    "unit/crmd/membership/test_many_members.py", "unit/crmd/clients/",
     "unit/crmsh/configuration/test_constraint_retargeting.py", "unit/crmsh/configuration/test_editor_temp_files.py",
-    "unit/crmsh/cluster/test_fencing_answers.py", "unit/crmsh/framework/test_help_texts.py",
+    "unit/crmsh/framework/test_help_texts.py",
     "unit/crmsh/configuration/test_inherited_values.py", "unit/crmsh/tools/test_report.py",
     "unit/crmsh/tools/test_tool_framework.py", "unit/crmsh/configuration/test_wizards.py",
     "unit/heartbeat/test_emergency_stop.py", "unit/host/test_package_scripts.py", "unit/lrmd/test_agent_processes.py",
     "unit/lrmd/test_error_lines.py", "unit/manage/test_import_cman.py", "unit/manage/test_import_keepalived.py",
     "unit/manage/test_log_variants.py", "unit/ocf/test_agent.py", "unit/test_administration_pages.py",
     "unit/test_entry_points.py", "unit/test_manual_advanced_examples.py",
-    "unit/host/procedures/", "unit/host/test_upgrade_check.py", "unit/console/test_partial_access.py",
+    "unit/host/procedures/", "unit/host/test_upgrade_check.py",
     "unit/stonith/test_fencer_properties.py", "unit/crmd/daemon/test_controller.py", "unit/crmd/transitions/",
 )  # fmt: skip
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""
