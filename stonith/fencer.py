@@ -330,7 +330,8 @@ class Fencer:
             client=client, executed_by="", device="", asked_at=wall, completed_at=WallSeconds(0), why=why,
         )  # fmt: skip
         keys = [waiter.key] if isinstance(waiter, RemoteWaiter) else []
-        job = FencingJob(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life, client != CLUSTER)
+        job = FencingJob(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life)
+        job.by_people = client != CLUSTER
         self._jobs[number] = job
         if job.local:
             self._history.publish(record)

@@ -21,6 +21,18 @@ def view(*members: str, life: int) -> FencerMembers:
     return FencerMembers(members, (("n1", 1), ("n2", life), ("n3", 1)))
 
 
+def test_an_administrators_request_is_forwarded_although_the_node_has_restarted() -> None:
+    bench = Bench()
+    bench.configure(static("ipmi", pcmk_off_retries="1"))
+    bench.give(view("n1", "n3", life=4))
+    bench.give(FenceRequested(1, "n2", "off", 60_000, "stonith_admin", WALL))
+    run = bench.run()
+    bench.give(view("n1", "n2", "n3", life=5))
+    bench.give(AgentRan(run.run, 1, "", "", WALL))
+    assert not bench.done()
+    assert bench.asked()
+
+
 def test_node_that_restarted_before_the_device_began_is_not_fenced() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_delay_base="8s"))
