@@ -62,6 +62,18 @@ class Device(msgspec.Struct, frozen=True):
         """Whether the device fences by writing a message to SBD disks."""
         return self.agent in ("fence_sbd", "external/sbd")
 
+    @property
+    def reboots_by_off_and_on(self) -> bool:
+        """Whether the agent's `reboot` is known to equal `off` followed by `on`, and no setting distinguishes them."""
+        return (
+            self.agent in ("fence_ipmilan", "fence_ipmilanplus")
+            and self.parameters.get("method", "onoff").lower() == "onoff"
+            and not any(
+                name.startswith(("action", "pcmk_reboot_", "pcmk_off_", "pcmk_on_")) for name in self.parameters
+            )
+            and not self.provides
+        )
+
     def command(self, action: AgentAction) -> str:
         """Return the action name to pass to the agent, applying overrides such as pcmk_off_action."""
         return self.configured_command(action) or action

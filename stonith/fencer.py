@@ -306,7 +306,7 @@ class Fencer:
             self._answer(waiter, target, action, False, "", f"{MAX_WAITING} fencing requests are already pending")
             return
         for job in self._jobs.values():
-            same = is_same_node(job.target, target) and job.action == action
+            same = is_same_node(job.target, target) and job.action == action and not job.is_answered
             # A job whose device has started may have fenced an earlier incarnation. A later one needs its own job, or a
             # running node would be recorded as fenced.
             if same and (not job.begun or job.life == life):
@@ -349,9 +349,10 @@ class Fencer:
             self._start(job)
 
     def _startable(self) -> FencingJob | None:
-        busy = [job.target.lower() for job in self._jobs.values() if job.stage is not JobStage.QUEUED]
-        if busy and not self._device_registry.concurrent:
+        running = [job for job in self._jobs.values() if job.stage is not JobStage.QUEUED]
+        if not self._device_registry.concurrent and not all(job.is_answered for job in running):
             return None
+        busy = [job.target.lower() for job in running]
         queued = (job for job in self._jobs.values() if job.stage is JobStage.QUEUED)
         return next((job for job in queued if job.target.lower() not in busy), None)
 
@@ -470,10 +471,14 @@ class Fencer:
         job.life = max(job.life, self._generations.get(job.target, 0))
 
     def _act(self, job: FencingJob, attempt: FencingAttempt) -> None:
+        """Run the next step. A user's request waits for the optional power-on, but a failover does not."""
         step = attempt.step
-        if step is None:
+        if not job.is_answered and (step is None or (step.may_fail and not job.by_people)):
             # All mandatory steps have succeeded; see `FencingAttempt`.
             self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
+            job = self._jobs[job.number] = job.power_on()
+        if step is None:
+            del self._jobs[job.number]
             return
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
         if attempt.uses_full_timeout:
@@ -484,8 +489,11 @@ class Fencer:
     def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str, cause: str) -> None:
         text = f"{run.action} by {run.device.id}: {problem}"
         tries, again = attempt.tries, attempt.failed(run.took_ms(self._now))
+        what = (
+            f"{job.target} was fenced, but did not power on" if job.is_answered else f"fencing of {job.target} failed"
+        )
         self._note(
-            "warning", "fence.attempt_failed", f"fencing of {job.target} failed, {text}",
+            "warning", "fence.attempt_failed", f"{what}, {text}",
             target=job.target, device=run.device.id, attempt=tries, again=again,
         )  # fmt: skip
         if again or attempt.skip():

@@ -1,7 +1,8 @@
 """The state of a fencing job, which performs one action on one target."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
+from typing import Self
 
 import msgspec
 
@@ -31,6 +32,8 @@ class JobStage(Enum):
     """Waiting for another member to fence the target."""
     OWN_RESET = "own reset"
     """Waiting for the target's watchdog, because no device could fence it."""
+    POWERING_ON = "powering on"
+    """Switching the target on again, after its fencing was reported as successful."""
 
 
 class LocalWaiter(msgspec.Struct, frozen=True):
@@ -97,6 +100,15 @@ class FencingJob:
         """Reset the job after a configuration change, so that all devices and members are tried again."""
         self.outdated = False
         self.asked.clear()
+
+    def power_on(self) -> Self:
+        """Return the job that runs the remaining, optional steps of this successful job."""
+        return replace(self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[])
+
+    @property
+    def is_answered(self) -> bool:
+        """Whether the result has been reported, so that no further request may share the job."""
+        return self.stage is JobStage.POWERING_ON
 
     @property
     def delay_timer(self) -> str:

@@ -67,13 +67,13 @@ def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str,
     """Return the steps that perform an action with all the given devices.
 
     A reboot with several devices switches all of them off and then on, because rebooting redundant power supplies one
-    at a time would leave the node running. A device that cannot reboot leaves the node off.
+    at a time would leave the node running. A device that cannot reboot leaves the node off. A single IPMI device
+    also gets separate calls, so that the failover need not wait until the node has power again.
     """
-    if action != "reboot" or (len(devices) == 1 and _can_reboot(devices[0], metadata)):
+    is_one_call = len(devices) == 1 and not devices[0].reboots_by_off_and_on and _can_reboot(devices[0], metadata)
+    if action != "reboot" or is_one_call:
         return tuple(DeviceStep(device, action) for device in devices)
     off = tuple(DeviceStep(device, "off") for device in devices)
-    if len(devices) == 1:
-        return off
     return off + tuple(
         DeviceStep(device, "on", may_fail=True) for device in devices if _powers_on_again(device, metadata)
     )

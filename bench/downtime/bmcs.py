@@ -44,18 +44,7 @@ class Bmcs:
         self._lab.power_cut(node)
         (self._lab.directory / f"{node}.off").touch()
 
-    def reboots(self, since_ms: int) -> dict[str, tuple[int, int]]:
-        """Return, for each rebooted node, the times of the first power command and of the confirming status query."""
-        began: dict[str, int] = {}
-        ended: dict[str, int] = {}
-        switched_on = set()
-        for seconds, node, request in map(str.split, (self._lab.directory / "bmc.log").read_text().splitlines()):
-            if (at := round(float(seconds) * 1000)) < since_ms:
-                continue
-            if request != "status":
-                began.setdefault(node, at)
-            if request == "on":
-                switched_on.add(node)
-            elif node in switched_on:
-                ended.setdefault(node, at)
-        return {node: (began[node], at) for node, at in ended.items()}
+    def switched(self, since_ms: int, *requests: str) -> set[str]:
+        """Return the nodes whose BMC has received one of the requests, `off` or `on`."""
+        lines = map(str.split, (self._lab.directory / "bmc.log").read_text().splitlines())
+        return {node for seconds, node, request in lines if float(seconds) * 1000 >= since_ms and request in requests}

@@ -21,6 +21,7 @@ from tests.lab.debian_site import Site
 Phases = dict[str, int]
 """The duration of each phase in milliseconds. Their sum is the downtime."""
 _NODE_LOST = r"\[peer\.lost |Members left: "
+_NODE_FENCED = r"\[fence\.done |was terminated \(reboot\)"
 _MONITOR_FAILED = rf"\[result\.(failed|unexpected) |Result of monitor operation for {SERVER} .*[Nn]ot running"
 _STABLE_ANSWERS = 50
 """The number of consecutive successful requests that ends a measurement."""
@@ -55,7 +56,7 @@ class Experiment:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
             page = self._outage(client, "page", start)
-        self._reboots(start, expected=[])
+        self._check_reboots(start, expected=set())
         ends = {"detection": self._logged_at([node], _MONITOR_FAILED, start), "restart": page.first_good}
         return _phases(page, ends)
 
@@ -64,7 +65,7 @@ class Experiment:
             start = boottime_ms()
             self._site.do(f"crm_resource --move -r {GROUP} --node {self._others(node)[0]}")
             page, address = self._outage(client, "page", start), self._outage(client, "address", start)
-        self._reboots(start, expected=[])
+        self._check_reboots(start, expected=set())
         return _phases(page, {"stop": address.last_good, "virtual IP": address.first_good, "nginx": page.first_good})
 
     def _lose_node(self, fault: Callable[[str], None], position: float) -> Phases:
@@ -72,11 +73,10 @@ class Experiment:
             start = boottime_ms()
             fault(node)
             page, address = self._outage(client, "page", start), self._outage(client, "address", start)
-        switched, confirmed = self._reboots(start, expected=[node])[node]
+        self._check_reboots(start, expected={node})
         ends = {
             "detection": self._logged_at(self._others(node), _NODE_LOST, start),
-            "until BMC command": switched,
-            "power cycle": confirmed,
+            "fencing": self._logged_at(self._others(node), _NODE_FENCED, start),
             "virtual IP": address.first_good,
             "nginx": page.first_good,
         }
@@ -116,11 +116,10 @@ class Experiment:
     def _others(self, node: str) -> list[str]:
         return [name for name in self._nodes if name != node]
 
-    def _reboots(self, start: int, *, expected: list[str]) -> dict[str, tuple[int, int]]:
-        reboots = self._bmcs.reboots(start)
-        if list(reboots) != expected:
-            raise LabError(f"the cluster fenced {list(reboots)}, expected {expected}")
-        return reboots
+    def _check_reboots(self, start: int, *, expected: set[str]) -> None:
+        self._site.wait("the fenced node is powered on", lambda: self._bmcs.switched(start, "on") >= expected)
+        if (fenced := self._bmcs.switched(start, "off", "on")) != expected:
+            raise LabError(f"the cluster fenced {sorted(fenced)}, expected {sorted(expected)}")
 
     def _logged_at(self, nodes: list[str], pattern: str, start: int) -> int:
         """Return the first time after `start` at which one of the nodes logged a matching line."""

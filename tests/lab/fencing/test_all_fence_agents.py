@@ -76,7 +76,7 @@ def test_fencing_plans_match_each_agents_metadata(described: dict[str, str]) -> 
         }
         actions = {each.get("name"): each for each in ElementTree.fromstring(text).iter("action")}
         expected = {
-            "reset": PLANS.get(kind, "reboot a"),
+            "reset": PLANS.get(kind, "off a, on a" if kind.startswith("fence_ipmilan") else "reboot a"),
             "off": "off a",
             "with power": WITH_POWER.get(kind, "off a, off power, on a, on power"),
             "names": ["nodename"] if kind in NAMELESS else ["nodename", "plug"],

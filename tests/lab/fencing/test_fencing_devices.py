@@ -142,7 +142,7 @@ def test_ipmi_agent_uses_the_configured_address_and_credentials(tmp_path: Path) 
         "pcmk_host_list": "node2",
     }
     device = Device("board", "fence_ipmilan", {**parameters, **QUICK, "ipmitool_path": f"{tmp_path}/ipmitool"})
-    assert fence((device,)) == (["reboot board"], True)
+    assert fence((device,)) == (["off board", "on board"], True)
     said = (tmp_path / "said").read_text().splitlines()
     assert all(line.startswith("-I lanplus -H 127.0.0.1 -p 623 -U admin -P a secret ") for line in said), said
     assert [line.split()[-1] for line in said if not line.endswith("status")] == ["off", "on"]

@@ -174,11 +174,11 @@ def test_all_devices_of_a_level_have_to_succeed_and_reboot_is_off_for_all_first(
     bench.configure(static("ipmi"), static("psu1"), static("psu2"), levels=levels)
     bench.ask("reboot")
     order = []
-    while not bench.done():
+    while bench.runs():
         order.append(f"{bench.run().action} {bench.run().device}")
         bench.answer(0)
-    assert order == ["off psu1", "off psu2", "on psu1", "on psu2"]
-    assert bench.done()[0].device == "psu1,psu2"
+        order += [f"fenced by {done.device}" for done in bench.done()]
+    assert order == ["off psu1", "off psu2", "fenced by psu1,psu2", "on psu1", "on psu2"]
 
 
 def test_failed_level_falls_back_to_the_next() -> None:

@@ -1,0 +1,87 @@
+"""A failover continues once the fenced node is off, while the fencer powers the node on again."""
+
+import pytest
+
+from ipc.log.record import Note
+from stonith.device import Device
+from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, PeerSaid
+from stonith.messages import FencingState, ForwardRequest, ForwardResult
+from tests.unit.stonith.bench import WALL, Bench, static
+
+BMC = Device("bmc", "fence_ipmilan", {"pcmk_host_list": "n2"})
+
+
+@pytest.fixture
+def bench():
+    bench = Bench()
+    bench.configure(BMC, static("other", "n3"))
+    return bench
+
+
+def switch_off(bench):
+    bench.ask("reboot")
+    assert (bench.run().action, bench.done()) == ("off", [])
+    bench.answer(0)
+    assert [(done.action, done.ok) for done in bench.done()] == [("reboot", True)]
+    assert (bench.run().action, bench.fencer.resets) == ("on", ())
+    return bench.run()
+
+
+def test_a_failed_power_on_is_retried_and_logged_but_does_not_change_the_result(bench):
+    switch_off(bench)
+    bench.give(ExecutorLost())
+    assert bench.run().action == "on"
+    bench.answer(1)
+    assert bench.runs() == bench.done() == bench.sent() == []
+    assert "n2 was fenced, but did not power on" in next(each.text for each in bench.out if isinstance(each, Note))
+    assert [(record.action, record.state) for record in bench.fencer.records()] == [("reboot", FencingState.SUCCESS)]
+
+
+def test_a_failed_power_off_is_no_success(bench):
+    bench.ask("reboot")
+    bench.answer(1)
+    bench.answer(1)
+    assert bench.runs() == bench.done() == []
+    assert bench.asked()
+
+
+@pytest.mark.parametrize(("action", "first_call"), [("off", "off"), ("reboot", "off"), ("on", "on")])
+def test_a_further_request_waits_for_the_power_on_and_then_runs_its_own_calls(bench, action, first_call):
+    power_on = switch_off(bench)
+    bench.ask(action, number=2)
+    assert bench.runs() == bench.done() == []
+    bench.give(AgentRan(power_on.run, 0, "", "", WALL))
+    assert (bench.run().action, bench.done()) == (first_call, [])
+
+
+def test_another_target_does_not_wait_even_without_concurrent_fencing(bench):
+    bench.give(DevicesChanged((BMC, static("other", "n3")), concurrent=False))
+    switch_off(bench)
+    bench.ask(target="n3", number=2)
+    assert bench.run().device == "other"
+
+
+def test_a_forwarded_request_is_answered_before_the_power_on(bench):
+    bench.give(PeerSaid("n3", ForwardRequest("key", "n2", "reboot", 60_000, "crmd")))
+    bench.answer(0)
+    assert [sent.message.ok for sent in bench.sent() if isinstance(sent.message, ForwardResult)] == [True]
+    assert bench.run().action == "on"
+
+
+def test_an_administrators_request_waits_for_the_power_on(bench):
+    bench.give(FenceRequested(1, "n2", "reboot", 60_000, "stonith_admin", WALL))
+    bench.answer(0)
+    assert not bench.done()
+    bench.answer(0)
+    assert [done.ok for done in bench.done()] == [True]
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [{"method": "cycle"}, {"pcmk_reboot_action": "reboot"}, {"pcmk_off_action": "diag"}, {"pcmk_reboot_timeout": "99"}],
+)
+def test_a_customised_reboot_remains_one_call(setting):
+    bench = Bench()
+    bench.configure(Device("bmc", "fence_ipmilan", BMC.parameters | setting))
+    bench.ask("reboot")
+    assert bench.run().action == "reboot"
