@@ -8,8 +8,6 @@ call that changes the configuration. Failover is measured as in bench.failover.
 """
 
 import argparse
-import os
-import signal
 import statistics
 import sys
 from collections.abc import Callable
@@ -100,14 +98,12 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
         start_ms = boottime_ms() - begun
         print_line(f"  started in {start_ms} ms")
         node = lab[failover.active_node(lab)]
-        server = start_tool_server(node) if isinstance(cluster, Ours) else None
+        if isinstance(cluster, Ours):
+            start_tool_server(node)
         with_tools, percent = memory.measure_node(node, "idle", seconds)
         write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
         print_line(f"  a write: {write_ms:.1f} ms")
-        held = with_tools
-        if server is not None:
-            os.kill(server, signal.SIGTERM)  # instead of waiting for minutes until it exits
-            held, _ = memory.measure_node(node, "without the tool server", 1)
+        held = memory.without_tool_server(node)
         moves = failover.cut_in_turn(lab, cluster, runs)
         return Measured(start_ms, held.pss_kib / 1024, with_tools.pss_kib / 1024, percent, write_ms, moves)
 

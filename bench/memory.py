@@ -6,9 +6,12 @@ Two nodes run the example service with heartbeats and recurring monitors. The re
 """
 
 import argparse
+import os
 import re
+import signal
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -89,6 +92,15 @@ def measure_node(node: Node, title: str, seconds: int) -> tuple[MemoryUse, float
         print_line(f"  {title}: {held.name} {sizes}, {percent:.2f} % of a core")
     total = MemoryUse("all", sum(held.pss_kib for held in helds), sum(held.own_kib for held in helds))
     return total, sum(used.values())
+
+
+def without_tool_server(node: Node) -> MemoryUse:
+    """Return the memory of a node's daemons after ending the tool server, which would exit by itself in minutes."""
+    for pid, command in node.processes():
+        if "crmsh.warm" in command:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
+    return measure_node(node, "without the tool server", 1)[0]
 
 
 def _name(command: list[str]) -> str:

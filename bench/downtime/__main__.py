@@ -15,11 +15,12 @@ import argparse
 import sys
 from pathlib import Path
 
+from bench import memory
 from bench.downtime.bmcs import Bmcs
 from bench.downtime.faults import FAULTS, Experiment, Phases
 from bench.downtime.products import PRODUCTS
 from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, spread, table
-from lab.namespaces.node import LabError
+from lab.namespaces.node import LabError, Node
 from lab.namespaces.systemd_node import unavailable
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
@@ -61,6 +62,9 @@ def main() -> int:
     parser.add_argument("--nodes", nargs="+", type=int, choices=(2, 3), default=[2, 3])
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
     parser.add_argument("--rounds", type=int, default=5, help="repetitions of each fault (default: 5)")
+    parser.add_argument(
+        "--idle", type=int, metavar="SECONDS", help="also measure the active node's memory and CPU usage"
+    )
     parser.add_argument("--show-settings", action="store_true", help="print each cluster's versions and configuration")
     options = parser.parse_args()
     if options.rounds < 1:
@@ -94,11 +98,20 @@ def measure(product: str, count: int, options: argparse.Namespace) -> dict[str, 
         if options.show_settings:
             print_line(site.ask(_SHOW_SETTINGS))
         experiment = Experiment(site, bmcs)
+        if options.idle:
+            print_line(f"  {product}, {count} nodes, idle: {idle_usage(site[experiment.prepare()], options.idle)}")
         for fault, runs in results.items():
             for number in range(options.rounds):
                 runs.append(FAULTS[fault](experiment, (number + 0.5) / options.rounds))
                 print_line(f"  {product}, {count} nodes, {fault}: {sum(runs[-1].values())} ms {runs[-1]}")
     return results
+
+
+def idle_usage(node: Node, seconds: int) -> str:
+    """Describe the CPU usage and proportional set size of a node's cluster daemons."""
+    with_tools, percent = memory.measure_node(node, "idle", seconds)
+    mib = memory.without_tool_server(node).pss_kib / 1024
+    return f"{percent:.2f}% of a core, {mib:.0f} MiB, or {with_tools.pss_kib / 1024:.0f} MiB after using a tool"
 
 
 def report(title: str, results: dict[str, list[Phases]]) -> str:

@@ -83,9 +83,8 @@ class Experiment:
         self._site.boot(node)
         return _phases(page, ends)
 
-    @contextmanager
-    def _serving(self, position: float) -> Iterator[tuple[str, Recording]]:
-        """Yield the active node and a client when the fraction `position` of a monitor interval has passed."""
+    def prepare(self) -> str:
+        """Wait for all nodes, move the service to the DC, and return the DC's name."""
         site = self._site
         for name in self._nodes:
             site.wait_online(*self._nodes, on=name)
@@ -94,6 +93,12 @@ class Experiment:
         if site.wait_running(SERVER) != node:
             site.do(f"crm_resource --move -r {GROUP} --node {node}; crm_resource --wait")
             site.do(f"crm_resource --clear -r {GROUP}")
+        return str(node)
+
+    @contextmanager
+    def _serving(self, position: float) -> Iterator[tuple[str, Recording]]:
+        """Yield the active node and a client when the fraction `position` of a monitor interval has passed."""
+        site, node = self._site, self.prepare()
         with site.client(ADDRESS, closed_port=CLOSED_PORT) as client:
             site.do(f"crm_resource --refresh -r {SERVER}")  # Clears the fail count and restarts the monitor.
             due = time.monotonic() + position * MONITOR_S
