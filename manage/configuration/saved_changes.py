@@ -18,6 +18,7 @@ from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, without_stat
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.files.permissions import make_directory
+from ipc.transport.safe_decoding import from_json
 from manage.common.atomic_files import write_atomically
 from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
@@ -103,7 +104,7 @@ class ChangeStore:
     def _read(self, identifier: str) -> tuple[_File, Element, Element]:
         path = self._path(identifier)
         try:
-            content = msgspec.json.decode(read_whole(path), type=_File)
+            content = from_json(read_whole(path), _File)
             return content, parse_xml(content.before.encode()), parse_xml(content.after.encode())
         except (msgspec.DecodeError, UnicodeError, MalformedXml) as error:
             text = f"{path} is damaged or not UTF-8 ({error}): run 'crm configure recover discard {identifier}'"

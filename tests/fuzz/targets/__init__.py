@@ -4,11 +4,11 @@ Targets import their dependencies lazily, so that a run loads only the code unde
 """
 
 from tests.fuzz.target import Target
-from tests.fuzz.targets import commands, documents, doors, outputs, stored, written
+from tests.fuzz.targets import commands, documents, doors, outputs, replication, stored, written
 
 TARGETS = {
     each.name: each
-    for module in (written, commands, documents, outputs, doors, stored)
+    for module in (written, commands, documents, outputs, doors, stored, replication)
     for each in vars(module).values()
     if isinstance(each, Target)
 }

@@ -2,6 +2,7 @@
 
 import gzip
 import io
+import json
 import os
 import tarfile
 import zipfile
@@ -130,3 +131,29 @@ def report(data, scratch):
     for name in ("a.gz", "a.bz2", "a.xz"):
         with suppress(Failure):
             unpacked(data, name)
+
+
+def saved_edits():
+    before = (
+        "<cib><configuration><crm_config/><nodes/><resources><primitive id='db' class='ocf' provider='p' type='T'>"
+        "<instance_attributes id='i'><nvpair id='s' name='password' value='******'/></instance_attributes>"
+        "</primitive></resources><constraints/></configuration></cib>"
+    )
+    after = before.replace("<constraints/>", "<constraints><rsc_location id='l' rsc='db' node='n1'/></constraints>")
+    yield json.dumps(
+        {"saved_at": 1, "pid": 2, "before": before, "after": after, "changed_secrets": ["s"], "omissions": []}
+    ).encode()
+
+
+@target(made=saved_edits)
+def saved_changes(data, scratch):
+    """The uncommitted changes of a lost shell session."""
+    from cib.tree.xml import parse_xml
+    from manage.common.tool_error import Failure
+    from manage.configuration.saved_changes import ChangeStore
+
+    (scratch / "a.json").write_bytes(data)
+    with suppress(Failure):
+        ChangeStore(scratch).summary("a")
+    with suppress(Failure):
+        ChangeStore(scratch).recover("a", parse_xml(b"<cib><configuration/></cib>"))
