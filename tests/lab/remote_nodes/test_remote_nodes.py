@@ -197,7 +197,7 @@ def test_remote_node_leaves_cleanly_and_rejoins(make_site):
 @pytest.mark.long(seconds=45, watches=(*SHELL, *CORES))
 def test_without_fencing_an_isolated_remote_node_stops_its_services_before_failover(make_site):
     site = make_site(fencing=False)
-    site.configure("primitive db ocf:pacemaker:Stateful\nlocation db-there db 100: db7\norder last Optional: web db")
+    site.configure("primitive db Stateful\nlocation db-there db 100: db7\norder last Optional: web db")
     site.placed(db="db7")
     site.machine.node.unplug()
     site.placed(web=("node1", "node2"))
@@ -217,7 +217,7 @@ def test_killed_remote_daemon_leaves_no_resource_unmonitored(make_site):
 def test_tools_on_a_remote_node_have_only_the_permissions_that_agents_need(make_site):
     site = make_site()
     site.configure(
-        "primitive db ocf:pacemaker:Stateful op monitor interval=2s role=Promoted op monitor interval=3s\n"
+        "primitive db Stateful op monitor interval=2s role=Promoted op monitor interval=3s\n"
         "clone dbs db meta promotable=true\nlocation lead dbs rule role=Promoted 1000: #uname eq db7\n"
         "primitive other Dummy params fake=shown meta target-role=Stopped db_password=hunter2\n"
     )
@@ -383,7 +383,7 @@ def test_resource_in_maintenance_stays_on_its_node_while_the_connection_is_stopp
 @pytest.mark.long(seconds=25, watches=("pengine/transition/probes.py",))
 def test_refresh_finds_running_resources_although_startup_probes_are_disabled(make_site):
     site = make_site()
-    site.configure("primitive pool ocf:pacemaker:Dummy\nclone pools pool\nproperty enable-startup-probes=false\n")
+    site.configure("primitive pool Dummy\nclone pools pool\nproperty enable-startup-probes=false\n")
     site.here("crm_resource --wait")
 
     site.here("crm -w resource refresh")
