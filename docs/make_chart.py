@@ -11,10 +11,10 @@ from matplotlib.figure import Figure
 
 PAGE = Path(__file__).parent / "user/performance.md"
 PANELS = {
-    "Web service downtime after a power cut": "From power loss until the web page is served",
+    "Web service downtime after a power cut": "Power cut, two nodes",
+    "Downtime after nginx is killed": "Killed nginx, two nodes",
     "Starting 100 resources": "Starting 100 new resources on three nodes, with Debian's agent",
     "CPU time of crm status": "CPU time of `crm status`",
-    "Cluster start until the service runs": "From cluster start until the service runs",
     "Virtual IP failover, 300 ms timeout": "Failover with a timeout of 300 ms and a heartbeat every 100 ms",
     "Memory of an idle node": "Memory of an idle node",
 }
@@ -23,14 +23,15 @@ COLOURS = ("#1f6feb", "#8c959f")
 
 
 def figures(measurement: str) -> dict[str, str]:
-    """Return Pacekeeper's figure and that of the product in the table's last column, with their units."""
+    """Return Pacekeeper's figure and the other product's, with their units."""
     heading: list[str] = []
     for line in PAGE.read_text().splitlines():
         cells = [cell.strip() for cell in line.strip("|").split("|")]
         if "Measurement" in cells:
             heading = cells
         elif line.startswith("|") and any(cell.startswith(measurement) for cell in cells):
-            return {"Pacekeeper": cells[heading.index("Pacekeeper")], heading[-1].split()[0]: cells[-1]}
+            peer = next(name for name in heading if name.startswith(("Pacemaker", "keepalived")))
+            return {name: cells[heading.index(name)] for name in ("Pacekeeper", peer)}
     sys.exit(f"{PAGE}: no table row begins with '{measurement}'")
 
 
