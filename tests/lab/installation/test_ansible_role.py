@@ -112,7 +112,7 @@ def remove_node_and_reject_its_own_cluster(site: Site, create: str) -> None:
     )
     site.says("pacekeeper crm cluster info", "state: removed", on="node3")
     site.wait("node3 has finished leaving", lambda: not site.ask("pgrep -f '[f]arewell'", "node3"))
-    site.do("pacekeeper crm cluster init -y -n shop", "node3")
+    site.do("pacekeeper crm cluster init -y -i eth0 -n shop", "node3")
     play(site, create, changed=0, error="node3 is not in one cluster with node1")
     play(site, f"{create} --limit node3", changed=0, error="another cluster may be running")
     site.do("crm cluster stop", "node3")
