@@ -70,7 +70,8 @@ def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str,
     at a time would leave the node running. A device that cannot reboot leaves the node off. A single IPMI device
     also gets separate calls, so that the failover need not wait until the node has power again.
     """
-    is_one_call = len(devices) == 1 and not devices[0].reboots_by_off_and_on and _can_reboot(devices[0], metadata)
+    can_split = devices[0].reboots_by_off_and_on and _powers_on_again(devices[0], metadata)
+    is_one_call = len(devices) == 1 and not can_split and _can_reboot(devices[0], metadata)
     if action != "reboot" or is_one_call:
         return tuple(DeviceStep(device, action) for device in devices)
     off = tuple(DeviceStep(device, "off") for device in devices)

@@ -85,3 +85,12 @@ def test_a_customised_reboot_remains_one_call(setting):
     bench.configure(Device("bmc", "fence_ipmilan", BMC.parameters | setting))
     bench.ask("reboot")
     assert bench.run().action == "reboot"
+
+
+def test_a_reboot_remains_one_call_if_the_agents_metadata_is_unreadable():
+    bench = Bench()
+    bench.configure(BMC, metadata="")
+    bench.ask("reboot")
+    assert bench.run().action == "metadata"
+    bench.answer(1)
+    assert bench.run().action == "reboot"
