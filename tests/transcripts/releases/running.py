@@ -20,6 +20,11 @@ from tests.unit.console.living import user_line
 HA_CF = "logfile /var/log/ha-log\nkeepalive 1\nwarntime 50\ndeadtime 60\ninitdead 300\nbcast eth0\nnode node1 node2\n"
 """No case waits for a timeout. The timeouts are long so that a busy host causes no findings."""
 ATTEMPTS = 30
+DISK_TOOLS = """
+mount -t tmpfs tmpfs /usr/local/sbin; mount -t tmpfs tmpfs /etc/default
+ln -s /bin/false /usr/local/sbin/drbdsetup; ln -s /bin/false /usr/local/sbin/sbd; touch /etc/default/sbd
+"""
+"""The DRBD and SBD metrics exist only where these files do. The stand-ins make them independent of the host."""
 
 
 def _server_command(commands):
@@ -79,6 +84,7 @@ def live(commands, entries, level="", differs=lambda _case, _result: False):
         lab.boot()
         node = lab["node1"]
         add_people(node, [], [])
+        node.run(["sh", "-ec", DISK_TOOLS])
         variables = {
             "LAB": str(lab.directory),
             "LEVEL": level,
