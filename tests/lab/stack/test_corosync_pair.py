@@ -53,8 +53,12 @@ class Pair:
 
     def start(self, *names: str) -> None:
         self.lab.start(names)
-        for name in names if self.has_device else ():
-            self.says(name, "corosync-quorumtool -s", "Total votes")  # until then Corosync lets no client in
+        if not self.has_device:
+            return
+        # Wait for all nodes first. With the device's vote, a node would fence a peer that starts slowly.
+        for name in names:
+            self.says(name, "corosync-quorumtool -s", "Nodes: +2" if len(names) == len(BOTH) else "Total votes")
+        for name in names:
             self.lab[name].run(["sh", "-c", "pgrep -x corosync-qdevic || corosync-qdevice"])
 
     def mend(self) -> None:
