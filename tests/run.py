@@ -113,12 +113,11 @@ def pytest_labs(*arguments: str) -> tuple[str, ...]:
 
 
 def stages(suite: selection.Suite) -> list[Stage]:
-    """Return the stages in execution order."""
+    """Return the stages in execution order, fastest first."""
     factor = {"full": 3, "bulk": 20}.get(suite, 1)
     lab_tests = ("tests/lab", f"--ignore={INPUTS}")
     lab = pytest_labs(*lab_tests) if suite == "full" else pytest_at_once(*lab_tests)
     slow = "not lab" if suite == "bulk" else "slow and not lab"  # some quick tests are randomised too
-    spare = "lab" if suite == "full" else ""  # only a full run's lab stage leaves enough CPU time for a third stage
     return [
         Stage("lint", (str(BIN / "ruff"), "check", "."), True, 0.5),
         Stage("format", (str(BIN / "ruff"), "format", "--check", "-q", "."), True, 0.5),
@@ -131,9 +130,9 @@ def stages(suite: selection.Suite) -> list[Stage]:
             True,
             2,
         ),
-        Stage("lab", lab, False, 9 * factor, 1200),
         Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", slow), False, 6 * factor, 100),
-        Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100, beside=spare),
+        Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100),
+        Stage("lab", lab, False, 9 * factor, 1200),
         Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, beside="lab"),
         Stage("inputs", pytest(INPUTS), False, 1 * factor),
     ]
