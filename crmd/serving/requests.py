@@ -120,7 +120,7 @@ class ToolRequests:
         self._has_heard = has_heard
         self._open: dict[int, _Open] = {}
         self._dc = ""
-        self._node_tasks_due = False
+        self._resend_due = False
         self._last = incarnation << NUMBER_BITS
         self._dampened: dict[int, Forward] = {}
         """The dampened updates that were confirmed to their clients but that no DC has written yet."""
@@ -241,15 +241,17 @@ class ToolRequests:
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
     def advance(self) -> None:
-        """Resend the unanswered requests to run a command or inspection on another node after the DC has changed.
+        """Resend the unanswered commands, inspections and dry runs of file changes after an election.
 
         They are held back until the new DC has reported which features the members support.
         """
-        if self._node_tasks_due and self._dc and self._has_heard():
-            self._node_tasks_due = False
+        if self._resend_due and self._dc and self._has_heard():
+            self._resend_due = False
             for number, entry in list(self._open.items()):
                 if isinstance(entry.request, NodeTask):
                     self._resend_node_task(number, entry.request, entry.asker)
+                elif isinstance(entry.request, ChangeFiles) and entry.request.trial:
+                    self._change_files(number, entry.request, entry.user, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
         """Forward a client's change of ha.cf or authkeys to the DC.
@@ -404,7 +406,7 @@ class ToolRequests:
         Resend the unanswered client requests that can be repeated automatically. Fail the other requests whose reply
         may have been lost, so that the client can try again.
         """
-        self._dc, self._node_tasks_due = dc, True
+        self._dc, self._resend_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):
             self.controller_away(name)
         for forward in self._dampened.values():
@@ -414,7 +416,7 @@ class ToolRequests:
                 case QueryNode(node=node) | CheckFencing(node=node):
                     text = f"the membership changed before {node} answered; try again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
-                case ChangeFiles():
+                case ChangeFiles(trial=False):
                     text = "the DC changed before all members had answered; it is safe to run the command again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
                 case ReloadResource():

@@ -171,3 +171,13 @@ def test_a_key_replaced_in_all_files_is_not_applied_as_a_side_effect(cluster: St
     with pytest.raises(ClientError, match="no files were changed") as caught:
         Tool(cluster, "n1").change_files(AddNode("n4"))
     assert "on n1 would disconnect it from n2, n3" in caught.value.details[0]
+
+
+@pytest.mark.parametrize(("trial", "expected"), [(True, FilesChanged), (False, Failed)])
+@pytest.mark.parametrize("asker", [0, 1], ids=["next DC", "other member"])
+def test_only_a_dry_run_is_repeated_after_an_election(cluster, asker, trial, expected):
+    dc = cluster.acting_dc()
+    cluster.ask([name for name in cluster.names if name != dc][asker], ChangeFiles(1, None, trial))
+    cluster.kill_controller(dc)
+    cluster.run(5000)
+    assert [type(reply) for _, _, reply in cluster.answers] == [expected]
