@@ -197,7 +197,7 @@ def test_health_reports_broken_redis_replication_until_protected_mode_is_disable
         # The node that was promoted last does not come back.
         site.do("crm -w resource stop caches")
         site.power_off(second)
-        site.do("crm -w resource start caches")
+        assert "caches is not promoted on any node" in site.do("! crm -w resource start caches 2>&1")
         assert "Promoted" not in site.ask("crm_resource --locate -r caches").split()
         site.do(block("databases.md", "choose another primary").replacing({"node2": first}))
         site.says(f"{client} GET orders", "before-the-stop")
