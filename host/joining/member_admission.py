@@ -243,7 +243,13 @@ class MemberAdmission:
             if standby:
                 set_attribute(copy, node_element(copy, name), "standby", "on")
 
-        edit(self._backend, change)
+        try:
+            edit(self._backend, change)
+        except Failure:
+            # On Corosync, the DC adds the same node as soon as it has a vote, and its write may have come first.
+            if name not in read_copy(self._backend).node_names():
+                raise
+            edit(self._backend, change)
 
     def put_in_standby(self, name: str) -> None:
         """Put an existing node in standby before a replacement machine joins under its name."""

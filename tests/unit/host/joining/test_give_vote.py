@@ -1,0 +1,38 @@
+"""The inviting node adds a new node to the CIB while the DC may be doing the same."""
+
+from unittest.mock import patch
+
+import pytest
+
+from cib.configuration import nodes
+from host.joining import member_admission
+from ipc import exit_codes
+from manage.cib_backend import FileBackend
+from manage.common.tool_error import BackendError
+from tests.unit.crmd.stack import STACK, cib
+
+
+def admit_after_rejection(path, nodes_afterwards):
+    """Admit n2 in standby. The first write is rejected, and the CIB then has the given nodes."""
+
+    def reject_once(*_arguments, **_options):
+        del backend.apply
+        path.write_text(cib(*STACK, nodes=nodes_afterwards))
+        raise BackendError(exit_codes.ERROR, "rejected")
+
+    path.write_text(cib(*STACK, nodes=("n1",)))
+    backend = FileBackend(str(path))
+    backend.apply = reject_once
+    with patch.object(member_admission, "LiveBackend", return_value=backend), patch.object(backend, "client") as client:
+        client().state().node_ids = ()
+        member_admission.MemberAdmission(None).give_vote("n2", standby=True)
+    return [(node.uname, node.attributes.get("standby")) for node in nodes(backend.parsed())]
+
+
+def test_join_succeeds_if_the_dc_adds_the_node_first(tmp_path):
+    assert admit_after_rejection(tmp_path / "cib.xml", ("n1", "n2")) == [("n1", None), ("n2", "on")]
+
+
+def test_other_rejections_are_reported(tmp_path):
+    with pytest.raises(BackendError, match="rejected"):
+        admit_after_rejection(tmp_path / "cib.xml", ("n1",))
