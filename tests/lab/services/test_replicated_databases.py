@@ -135,6 +135,19 @@ def give_to_the_cluster(site: Site) -> str:
     return promoted(site, "caches")
 
 
+def fail_over(site: Site, primary: str) -> str:
+    """Cut the primary's power, and return the new primary.
+
+    A lab node reboots within seconds. If it rejoined before the promotion, the agent would prefer it again.
+    """
+    site.do("systemctl disable heartbeat", primary)
+    site.power_cut(primary)
+    successor = promoted(site, "caches", but_on=primary)
+    site.boot(primary)
+    site.do("systemctl enable --now heartbeat", primary)
+    return successor
+
+
 def is_ready(health: str) -> bool:
     return "well   cache is replicated from" in health and "cannot be promoted yet" not in health
 
@@ -157,8 +170,7 @@ def test_redis_with_a_password_keeps_its_data_after_power_loss_reboot_and_full_s
         first = give_to_the_cluster(site)
         write(site, client, "before-the-cut")
 
-        site.power_cut(first)
-        second = promoted(site, "caches", but_on=first)
+        second = fail_over(site, first)
         site.says(f"{client} GET orders", "before-the-cut", on=second)
         write(site, client, "before-the-reboot")
 
@@ -189,8 +201,7 @@ def test_health_reports_broken_redis_replication_until_protected_mode_is_disable
         site.do("crm -w resource stop caches; crm resource cleanup caches; crm resource start caches")
         first = promoted(site, "caches")
         write(site, client, "before-the-cut")
-        site.power_cut(first)
-        second = promoted(site, "caches", but_on=first)
+        second = fail_over(site, first)
         site.says(f"{client} GET orders", "before-the-cut", on=second)
         write(site, client, "before-the-stop")
 
