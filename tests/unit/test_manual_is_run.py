@@ -34,6 +34,10 @@ def taken_by_tests() -> Iterator[Block]:
         for call in ast.walk(ast.parse(source)) if "tests.manual" in source else ():
             if isinstance(call, ast.Call) and ast.unparse(call.func) in ("block", "manual.block"):
                 yield block(*map(ast.literal_eval, call.args))
+            match call:  # `replacing` fails if the block no longer contains an example value
+                case ast.Call(ast.Attribute(ast.Call(ast.Name("block"), arguments), "replacing"), [ast.Dict(keys)]):
+                    examples = {key.value: "" for key in keys if isinstance(key, ast.Constant)}
+                    block(*map(ast.literal_eval, arguments)).replacing(examples)
 
 
 def shell_blocks() -> list[Block]:

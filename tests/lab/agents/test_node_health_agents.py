@@ -75,7 +75,7 @@ def test_address_follows_the_link_and_recovers_after_all_nodes_have_lost_it(make
         "primitive vip ocf:pacekeeper:IPaddr2 ip=192.0.2.9 nic=lan op monitor interval=1s\n"
         "location first vip 10: node1\nlocation never vip -inf: db7"
     )
-    for command in block("agents.md", "fail over instead").replacing({"60s": "10s"}).commands:
+    for command in block("agents.md", "fail over instead").commands:
         site.here(command)
     site.placed(vip="node1")
     for node, state, holder in ((nodes[0], "down", "node2"), (nodes[1], "down", None), (nodes[0], "up", "node1")):
