@@ -245,9 +245,9 @@ class MemberAdmission:
 
         try:
             edit(self._backend, change)
-        except Failure:
+        except Failure as error:
             # On Corosync, the DC adds the same node as soon as it has a vote, and its write may have come first.
-            if name not in read_copy(self._backend).node_names():
+            if error.rc != exit_codes.SOFTWARE or name not in read_copy(self._backend).node_names():
                 raise
             edit(self._backend, change)
 

@@ -5,20 +5,20 @@ from unittest.mock import patch
 import pytest
 
 from cib.configuration import nodes
+from cib.errors import InvalidRequestError, NotKeptError
 from host.joining import member_admission
-from ipc import exit_codes
 from manage.cib_backend import FileBackend
 from manage.common.tool_error import BackendError
 from tests.unit.crmd.stack import STACK, cib
 
 
-def admit_after_rejection(path, nodes_afterwards):
+def admit_after_rejection(path, nodes_afterwards, rc=InvalidRequestError.rc):
     """Admit n2 in standby. The first write is rejected, and the CIB then has the given nodes."""
 
     def reject_once(*_arguments, **_options):
         del backend.apply
         path.write_text(cib(*STACK, nodes=nodes_afterwards))
-        raise BackendError(exit_codes.ERROR, "rejected")
+        raise BackendError(rc, "rejected")
 
     path.write_text(cib(*STACK, nodes=("n1",)))
     backend = FileBackend(str(path))
@@ -36,3 +36,8 @@ def test_join_succeeds_if_the_dc_adds_the_node_first(tmp_path):
 def test_other_rejections_are_reported(tmp_path):
     with pytest.raises(BackendError, match="rejected"):
         admit_after_rejection(tmp_path / "cib.xml", ("n1",))
+
+
+def test_a_write_that_reached_too_few_disks_is_reported(tmp_path):
+    with pytest.raises(BackendError):
+        admit_after_rejection(tmp_path / "cib.xml", ("n1", "n2"), NotKeptError.rc)
