@@ -1,5 +1,6 @@
 """Nodes start although interfaces, addresses or host names are missing, and their links recover without a command."""
 
+import re
 import sys
 from contextlib import ExitStack
 
@@ -69,8 +70,13 @@ def test_every_kind_of_link_waits_for_its_interface_and_follows_it(make):
     site.wait_online()
     views = wait_healed(site, 4)
 
+    def has_all_streams(device):
+        """Only the IPv6 stream must be bound to the interface. IPv4 streams normally follow the routing table."""
+        streams = site.do("ss -Htn state established")
+        return len(streams.splitlines()) == 4 and set(re.findall(r"%(\w+):", streams)) == {device}
+
     def assert_all_links_work_on(device):
-        site.wait("a stream on each link", lambda: site.do("ss -Htn state established").count(f"%{device}:") == 4)
+        site.wait("a stream on each link", lambda: has_all_streams(device))
         site.do(f"crm_attribute -n probe -v {device}{(value := next(values))}")
         site.says("crm_attribute -n probe -G", f"{device}{value}", on="n2")
         assert wait_healed(site, 4) == views
