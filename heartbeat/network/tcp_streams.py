@@ -298,9 +298,7 @@ class StreamHub:
         path = link.narrow.get(name)
         sock = socket.socket(family_of(link.local), socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
         try:
-            if needs_device_binding(link.local, heard.address):
-                with contextlib.suppress(PermissionError):
-                    sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
+            is_bound = _bind_to_device_if_needed(sock, link, heard.address)
             if path is not None:  # TCP announces the segment size to the peer, so it applies in both directions
                 segment = path.passes - ip_header_bytes(heard.address) - TCP_HEADER_BYTES
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)
@@ -312,6 +310,7 @@ class StreamHub:
             return
         end = StreamEnd(self, handshake, link, self.user_timeout_ms)
         end.packet_max = _PACKET_BYTES_MAX if path is None else path.passes
+        end.follows_routes = not is_bound
         self._unproven.add(end)
         await loop.create_connection(lambda: end, sock=sock)
 
@@ -325,6 +324,15 @@ class StreamHub:
         heard = [link for link in self._links if peer in link.heard and link.heard[peer].address == address]
         here = [link for link in heard if self._listen_address(link, link.local) == own]
         return next(iter(here if is_link_local(address) else here or heard), None)
+
+
+def _bind_to_device_if_needed(sock: socket.socket, link: StreamLink, peer: str) -> bool:
+    """Bind a socket to its link's interface if the routing table prefers another. Return whether that was needed."""
+    if not needs_device_binding(link.local, peer):
+        return False
+    with contextlib.suppress(PermissionError):
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
+    return True
 
 
 def _listening_socket(place: SocketAddress) -> socket.socket:
@@ -353,6 +361,8 @@ class StreamEnd(asyncio.Protocol):
         """The index of the link's interface when the connection was established."""
         self.packet_max: int | None = None
         """The connection's maximum packet size. None for an incoming connection, whose size the peer controls."""
+        self.follows_routes = False
+        """Whether this is an outgoing connection that is not bound to its link's interface."""
         self._hub = hub
         self._handshake = handshake
         self._seals: StreamSeals | None = None
@@ -410,12 +420,24 @@ class StreamEnd(asyncio.Protocol):
         The queue is bounded by the session layer's limit on unacknowledged data.
         """
         if self._transport is not None and self._seals is not None and not self._transport.is_closing():
+            self._stay_on_interface(self._transport)
             self._transport.write(encode_frame(self._seals.seal(_encode(segment))))
 
     def abort(self) -> None:
         """Close the connection immediately. asyncio then calls `connection_lost`."""
         if self._transport is not None:
             self._transport.abort()
+
+    def _stay_on_interface(self, transport: asyncio.Transport) -> None:
+        """Bind the connection to its link's interface if a new route would divert its packets.
+
+        A periodic check would be too late: Linux does not retransmit a packet while it waits for ARP on another
+        interface, which takes about as long as the default deadtime.
+        """
+        if self.follows_routes and self.udp is not None and self.udp.local:
+            sock = transport.get_extra_info("socket")
+            with contextlib.suppress(OSError):  # the interface was removed, and `StreamHub.listen` closes the stream
+                self.follows_routes = not _bind_to_device_if_needed(sock, self.udp, self._address)
 
     def _frame(self, frame: bytes) -> None:
         if self._transport is None or self._transport.is_closing() or self._handshake is None:

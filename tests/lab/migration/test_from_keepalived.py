@@ -122,8 +122,7 @@ def change_over(site: Site, first: str, second: str) -> None:
         served_by(site, "node1")
     names = {"n1": "node1", "n2": "node2"}
     preview = block("from-keepalived.md", "## Migration procedure").replacing(names)
-    # A route through keepalived's virtual MAC stalls the nodes' TCP connection, which is reopened after deadtime.
-    site.says(f"cd /root; {preview.commands[0]}", "on node1, node2: keepalived is still running", on="node1")
+    assert "on node1, node2: keepalived is still running" in site.ask(f"cd /root; {preview.commands[0]}", "node1")
     importing = block("from-keepalived.md", "Run the import on n1").replacing(names)
     assert "nothing was imported: the nodes are not ready" in site.ask(f"cd /root; {importing.commands[0]}", "node1")
     for name in ("node2", "node1"):

@@ -1,4 +1,4 @@
-"""A cluster works although its packets arrive on another interface that is connected to the same switch."""
+"""A cluster works although ARP flux or a route directs its packets to another interface."""
 
 import pytest
 
@@ -20,3 +20,18 @@ def test_nodes_join_although_arp_resolves_to_their_second_interfaces():
         site.wait_online()
         site.do("crm configure property batch-limit=17", "n2")
         assert "batch-limit=17" in site.do("crm configure show", "n1")
+
+
+def test_a_stream_stays_on_its_interface_after_a_route_diverts_the_peer():
+    with machines(2) as site:
+        site.do(f"{join_line(site.do('crm cluster init -y -i eth0'))} -y", "n2")
+        site.wait_online()
+        peer = site.lab["n2"].address
+        streams = f"ss -Htn state established dst {peer}:694 | awk '{{print $3}}'"
+        before = site.do(streams)
+        site.do("ip link add other0 up type bridge; ip address add 10.9.0.1/24 dev other0")
+        site.do(f"ip route add {peer}/32 dev other0")
+        site.do("crm configure property batch-limit=17", "n2")
+        site.says("crm configure show", "batch-limit=17", on="n1")
+        assert before
+        assert site.do(streams) == before.replace(":", "%eth0:")
