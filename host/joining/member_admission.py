@@ -246,7 +246,7 @@ class MemberAdmission:
         try:
             edit(self._backend, change)
         except Failure as error:
-            # On Corosync, the DC adds the same node as soon as it has a vote, and its write may have come first.
+            # A new node that becomes DC adds itself, unless it joins in standby. Its write may have come first.
             if error.rc != exit_codes.SOFTWARE or name not in read_copy(self._backend).node_names():
                 raise
             edit(self._backend, change)
