@@ -57,6 +57,9 @@ def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = Fal
     With `allow_later`, accept a constraint that cannot take effect yet, provided that it interrupts nothing.
     """
     effects = PredictedEffects(copy.base, copy.cib)
+    current = ServiceStates(copy.document, effects.at)
+    if not allow_later and (blocked := current.blocked_by_deleted_node(moved.resource)):
+        raise ActionError(exit_codes.ERROR, f"'{moved.resource}' was not moved: {blocked}")
     verdict = effects.verdict([moved.goal])
     if verdict.is_reached or (allow_later and not effects.interruptions):
         return
@@ -71,7 +74,7 @@ def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = Fal
     if after.needs_promotion(part) and node in after.running_on(part):
         text = f"'{name}' was not moved: it would not be promoted on {node}. To see why, run 'crm explain {name}'"
         raise ActionError(exit_codes.ERROR, text)
-    explanation = explain(ServiceStates(copy.document, effects.at).scheduled, part, node or None)
+    explanation = explain(current.scheduled, part, node or None)
     ways = (way for each in explanation.parts for way in remedies_for(each, on_one_node=bool(node)))
     details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEAR_COMMAND))
     where = f"on {node}" if node else "anywhere else"

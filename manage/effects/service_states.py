@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
+from cib.typed_views.claims import claims
 from cib.values.attribute_names import base_name
 from manage.effects.outage_causes import OutageCauses
 from manage.simulation.inactive_resources import explain_inactive
@@ -111,10 +112,33 @@ class ServiceStates:
 
     def reason(self, name: str) -> str:
         """Return why a resource is not running or not promoted, or "" if that is unknown."""
+        if blocked := self.blocked_by_deleted_node(name):
+            return blocked
         found = None if self.is_partial else explain_inactive(self.scheduled, [name]).get(name)
         if self.is_unpromoted(name) and (found is None or found.kind not in FAILURE_KINDS):
             return "no instance is in the required role"
         return "" if found is None else found.text
+
+    def blocked_by_deleted_node(self, name: str) -> str:
+        """Return why a resource cannot start if it may still be active on a deleted node, otherwise "".
+
+        The scheduler does not know that node and plans a start, which the DC rejects.
+        """
+        for part in self.parts_of(name):
+            if not self.serving[part] and (node := self._claims_on_deleted_nodes.get(part)):
+                return f"{part} may still be active on the deleted node {node}; see 'crm explain {part}'"
+        return ""
+
+    @cached_property
+    def _claims_on_deleted_nodes(self) -> dict[str, str]:
+        if self.is_partial:
+            return {}
+        known = {node.name.lower() for node in self.status.nodes}
+        return {
+            each.primitive: each.node
+            for each in claims(self._document)
+            if each.node.lower() not in known and (each.promoted or not self.needs_promotion(each.primitive))
+        }
 
     def down(self, before: ServiceStates | None = None) -> list[DownResource]:
         """Return the resources that are down, except those that are stopped on purpose.

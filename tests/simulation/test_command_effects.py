@@ -298,3 +298,10 @@ def test_wait_includes_actions_that_the_dc_withholds_for_a_remote_node():
     case = after("remote idle maint nodestop")
     assert "r1 was fenced" in fails(case, "maintenance off", wait=True)
     assert nodes(case) == ["b"]
+
+
+@pytest.mark.parametrize("kind", ["primitive", "group"])
+@pytest.mark.parametrize("line", ["resource move {top} {spare}", "resource restart {top}"])
+def test_a_failed_command_names_the_deleted_node_that_may_run_the_service(kind, line):
+    case = after(f"{kind} idle erase-node")
+    assert f"may still be active on the deleted node {case.host}" in fails(case, line, wait=True)
