@@ -128,6 +128,9 @@ _FINDINGS = (
     # A member shuts down cleanly with a history that does not end in a plain stop.
     "migratable migrate_to clone noderestart",
     "remote idle maint carrierstop",
+    # Commands concern a service that still runs on a deleted node.
+    "primitive idle erase-node restart",
+    "primitive idle erase-node relocate",
 )
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 

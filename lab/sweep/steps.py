@@ -83,7 +83,7 @@ def _standby_spare(case: Case) -> bool:
 
 _interrupting = partial(Step, stops=(APP,))
 WAITING = {
-    "restart": _interrupting(Waiting("resource restart {top}", verdicts.runs_as_before, preview=""), undoes=("stop",)),
+    "restart": _interrupting(Waiting("resource restart {top}", verdicts.is_restarted, preview=""), undoes=("stop",)),
     "relocate": _interrupting(Waiting("resource move {top} {spare}", verdicts.runs_on_spare, is_atomic=True)),
     "moveaway": _interrupting(Waiting("resource move {top}", verdicts.runs_elsewhere, is_atomic=True)),
     "w-ban": _interrupting(Waiting("resource ban {top} {host}", verdicts.has_left_host)),

@@ -26,6 +26,7 @@ class Reality:
         role = "promoted" if is_promotable and not site.select("resources//nvpair[@value='Unpromoted']") else "started"
         self.members = {APP, TAIL} if site.select(f"resources//group/primitive[@id='{TAIL}']") else {APP}
         """The subjects inside the tested resource's outermost parent."""
+        self.instances = instances
         self.active = {(each.subject, each.node) for each in instances}
         self.promoted = {each.node for each in instances if each.state == "promoted"}
         self.serving = {(e.subject, e.node) for e in instances if e.state == (role if e.subject == APP else "started")}
@@ -59,6 +60,12 @@ def runs(case: Case, before: Reality, after: Reality) -> bool:
 
 def runs_as_before(case: Case, before: Reality, after: Reality) -> bool:
     return runs(case, before, after) and len(after.hosts) >= len(before.hosts)
+
+
+def is_restarted(case: Case, before: Reality, after: Reality) -> bool:
+    """A service that kept running, for example on a deleted node, was not restarted."""
+    earlier = (each for each in before.instances if each.subject in before.members and each.node in before.homes)
+    return runs_as_before(case, before, after) and not any(old is new for old in earlier for new in after.instances)
 
 
 def runs_on_spare(case: Case, before: Reality, after: Reality) -> bool:
