@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants, is_comment, tag_of
-from manage.language.constraint_parsing import ROLES
+from manage.language.constraint_parsing import ROLES, is_score_word
 
 
 class NotExpressible(Exception):
@@ -17,13 +17,15 @@ _MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
 def check_values(element: Element) -> None:
     """Raise NotExpressible if an XML element contains values that crm syntax cannot represent.
 
-    These are empty or multi-line values, and `id-ref` elements that also have their own ID or children.
+    These are empty or multi-line values, invalid scores, and `id-ref` elements that also have their own ID or children.
     """
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
             raise NotExpressible(
                 f"crm syntax cannot express {tag_of(each)} with both an id-ref and its own id or content"
             )
+        if (score := each.get("score")) and not is_score_word(score):
+            raise NotExpressible(f"{tag_of(each)}@score")
         for name, value in each.items():
             if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
                 raise NotExpressible(f"{tag_of(each)}@{name}")
