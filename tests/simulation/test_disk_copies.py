@@ -217,3 +217,16 @@ def test_whole_cluster_starts_on_new_hardware(corosync):
 @pytest.mark.parametrize("seed", DISK_COPY_SEEDS[:3])
 def test_random_histories(seed):
     assert run_seed(seed).broken == ""
+
+
+def test_only_the_generation_with_which_a_restored_node_rejoins_counts_as_running():
+    cluster = started(3)
+    machine = cluster.machines["n3"]
+    saved = snapshot(machine)
+    reboot(cluster, "n3")
+    ended = machine.messaging.core.me.generation
+    restore(machine, saved)
+    machine.power_on()
+    settle(cluster)
+    assert [each for each, boot in machine.lives.items() if boot == machine.boots and each <= ended] == []
+    assert machine.lives[machine.messaging.core.me.generation] == machine.boots

@@ -77,7 +77,9 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
     def _record_incarnation(self) -> None:
         if (me := self.core.me) is not None:
             self._incarnation = me
-            self.machine.lives[me.generation] = self.machine.boots
+            # A restored disk repeats an ended generation until a peer objects. That matters only if it joins a view.
+            if me.generation not in self.machine.lives or self.core.view is not None:
+                self.machine.lives[me.generation] = self.machine.boots
 
     def _perform_common(self, effect: LayerEffect) -> None:
         match effect:
