@@ -230,3 +230,11 @@ def test_only_the_generation_with_which_a_restored_node_rejoins_counts_as_runnin
     settle(cluster)
     assert [each for each, boot in machine.lives.items() if boot == machine.boots and each <= ended] == []
     assert machine.lives[machine.messaging.core.me.generation] == machine.boots
+
+
+def test_a_view_stays_valid_for_its_members_when_its_coordinator_is_restored():
+    cluster = started(3)
+    view = cluster.machines["n1"].messaging.core.view
+    machine = cluster.machines[view.coordinator]
+    restore(machine, snapshot(machine))
+    assert [cluster.invariants.membership.find(name, view.number) for name in view.names] == [view] * 3

@@ -20,6 +20,8 @@ class MembershipWatch(Watch):
         self.size = len(scenario.nodes)
         """The length of the node list, which grows when a member joins."""
         self._views: dict[ViewId, View] = {}
+        self._by_member: dict[tuple[str, int], View] = {}
+        """The views by member and number. They stay valid for the other members if their coordinator is restored."""
         self._view_of: dict[str, View] = {}
         self._newest: dict[str, int] = {}
         self._incarnations: dict[tuple[str, int], int] = {}
@@ -84,8 +86,10 @@ class MembershipWatch(Watch):
         Two partitions may use the same number at once, but they have different coordinators and no common member.
         """
         name = view_id(view)
-        if name not in self._views and self.is_majority(view):
-            self.majorities.append(view)
+        if name not in self._views:
+            self._by_member |= {(member, view.number): view for member in view.names}
+            if self.is_majority(view):
+                self.majorities.append(view)
         known = self._views.setdefault(name, view)
         if known != view:
             self.fail(Invariant.REPLICA_AGREEMENT, f"two views are called {name}: {known} and {view} (on {node})")
@@ -148,9 +152,7 @@ class MembershipWatch(Watch):
 
     def find(self, node: str, number: int) -> View | None:
         """Return the view with this number that contains the node. After a restore, the latest one."""
-        return next(
-            (view for view in reversed(self._views.values()) if view.number == number and node in view.names), None
-        )
+        return self._by_member.get((node, number))
 
     def is_majority(self, view: View) -> bool:
         """Return whether a view has more than half of all nodes, counted independently of the cores."""
