@@ -18,8 +18,8 @@ COMMAND = re.compile(rf"(?:[rR]un '[a-z][\w-]*|(?:['`]|: |\t|^ *)(?:{PROGRAMS}))
 NEEDS_NO_QUOTES = re.compile(
     r"""(?x) .*shlex\..* | (.*\.)?_?[A-Z_]+
     # IDs and host names, whose syntax allows no special characters
-    | (.*\.)?(id|base_id|identifier|resource|clone|whole|name|node|nodename|target|here|_me|_address) | .*\.get\("id"\)
-    | local_node_name\(\)
+    | (.*\.)?(id|base_id|identifier|resource|clone|whole|part|name|node|nodename|target|here|_me|_address)
+    | .*\.get\("id"\) | local_node_name\(\)
     | group | level | object_id.* | (names|taken|row|stopped)\[0\] | name\.partition.*
     | .*\((without_vote|by_node|used|existing|tester\.bans)\)+
     # Numbers and fixed words
