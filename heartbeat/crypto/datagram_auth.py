@@ -33,6 +33,13 @@ class DatagramRefused(ValueError):
     """A datagram was rejected because it is malformed, unauthenticated or replayed."""
 
 
+class DuplicateDatagram(DatagramRefused):
+    """A recent datagram arrived again on the same link.
+
+    This is normal if the sender uses two addresses of this node, or if the network duplicates packets.
+    """
+
+
 class DatagramSealer:
     """Authenticates this node's outgoing datagrams, for one run (incarnation) of the messaging layer."""
 
@@ -152,8 +159,10 @@ class DatagramOpener:
             raise DatagramRefused(f"sent before {member.name} last restarted")
         if known is None or not known.matches(member, datagram.salt, datagram.key_number):
             known = self._admit(known, member, datagram.salt, datagram.key_number, datagram.seal)
-        if not known.window(link).accept(datagram.sequence):
-            raise DatagramRefused(f"duplicate or outdated packet from {member.name}")
+        window = known.window(link)
+        if not window.accept(datagram.sequence):
+            kind = DatagramRefused if window.is_outdated(datagram.sequence) else DuplicateDatagram
+            raise kind(f"duplicate or outdated packet from {member.name}")
         return OpenedDatagram(member, datagram.payload, repeated=not known.overall.accept(datagram.sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
@@ -210,10 +219,14 @@ class ReplayWindow:
             self._seen = 1 if ahead >= WINDOW else ((self._seen << ahead) | 1) & ((1 << WINDOW) - 1)
             self._newest = sequence
             return True
-        if -ahead >= WINDOW or sequence <= 0 or self._seen >> -ahead & 1:
+        if self.is_outdated(sequence) or self._seen >> -ahead & 1:
             return False
         self._seen |= 1 << -ahead
         return True
+
+    def is_outdated(self, sequence: int) -> bool:
+        """Return whether the sequence number lies before the window."""
+        return sequence <= max(0, self._newest - WINDOW)
 
 
 def _context(member: Member, salt: bytes) -> bytes:

@@ -9,7 +9,7 @@ import msgspec
 from heartbeat import last_words
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf import HaConfig
-from heartbeat.crypto.datagram_auth import DatagramRefused, OpenedDatagram
+from heartbeat.crypto.datagram_auth import DatagramRefused, DuplicateDatagram, OpenedDatagram
 from heartbeat.daemon.base_daemon import BaseDaemon, LocalNode
 from heartbeat.daemon.health_snapshot import link_snapshots
 from heartbeat.daemon.latency_meter import TimeMeter
@@ -253,6 +253,8 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
                     self.queue_event(DatagramReceived(packet, link.name))  # the core only logs it
             else:
                 self._accept(link, self._keys.opener.accept(verified, link.name), packet, len(data), source)
+        except DuplicateDatagram:
+            pass
         except (DatagramRefused, msgspec.MsgspecError) as error:
             self._count_refusal(with_port(*source), str(error))
 

@@ -103,6 +103,15 @@ def test_messages_and_crash_announcements_work_without_ipv4(cabled: Cabled, link
     assert "network.refused" not in log(cabled, 1)
 
 
+def test_packets_that_reach_a_node_at_two_addresses_are_not_reported_as_rejected(cabled: Cabled) -> None:
+    """The second address can also be a learned one, which a node used during duplicate address detection."""
+    give_ipv6(cabled)
+    inside(cabled, 1, "ip", "addr", "add", "fd98::11/64", "dev", "eth0", "nodad")
+    cabled.start(f"{UCAST6}ucast eth0 fd98::11\n", **{TICK_VARIABLE: "20"})
+    wait_for_more_messages(cabled)
+    assert "network.refused" not in log(cabled, 1)
+
+
 def test_ip_nonlocal_bind_does_not_make_peer_addresses_local(cabled: Cabled) -> None:
     asked = "from heartbeat.network.interfaces import is_local; print(is_local('10.98.0.1'), is_local('10.98.0.2'))"
     inside(cabled, 1, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")

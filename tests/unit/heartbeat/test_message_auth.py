@@ -5,7 +5,14 @@ import random
 import pytest
 
 from heartbeat.config.authkeys import METHODS, AuthKeys, Key, Method
-from heartbeat.crypto.datagram_auth import WINDOW, DatagramOpener, DatagramRefused, DatagramSealer, ReplayWindow
+from heartbeat.crypto.datagram_auth import (
+    WINDOW,
+    DatagramOpener,
+    DatagramRefused,
+    DatagramSealer,
+    DuplicateDatagram,
+    ReplayWindow,
+)
 from heartbeat.crypto.message_auth import BadSeal, derive_seal
 from heartbeat.crypto.stream_auth import HandshakeFailed, StreamHandshake, StreamSeals
 from heartbeat.messages import Member
@@ -70,7 +77,7 @@ def test_datagram_is_accepted_once_per_link(method: Method) -> None:
     assert (first.sender, first.payload, first.repeated) == (ALICE, b"hello", False)
     assert opener.open(data, "eth1").repeated
     for link in ("eth0", "eth1"):
-        with pytest.raises(DatagramRefused, match="duplicate or outdated packet"):
+        with pytest.raises(DuplicateDatagram, match="duplicate or outdated packet"):
             opener.open(data, link)
 
 
@@ -80,8 +87,9 @@ def test_datagrams_may_overtake_each_other_within_the_window() -> None:
     order = datagrams[2:]
     random.Random(1).shuffle(order)
     assert all(not opener.open(data, "eth0").repeated for data in order)
-    with pytest.raises(DatagramRefused, match="duplicate or outdated packet"):
-        opener.open(datagrams[0], "eth0")
+    with pytest.raises(DatagramRefused, match="duplicate or outdated packet") as refusal:
+        opener.open(datagrams[1], "eth0")
+    assert refusal.type is DatagramRefused
 
 
 def test_earlier_incarnation_is_rejected_after_a_later_one() -> None:
