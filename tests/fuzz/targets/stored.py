@@ -7,6 +7,7 @@ import os
 import tarfile
 import zipfile
 from contextlib import suppress
+from unittest import mock
 
 from tests.fuzz.target import NOW, fresh, seed, target
 
@@ -68,7 +69,9 @@ def run_directory(data, scratch):
     from lrmd.saved_state_files import RunDirectory
 
     root = fresh(scratch) / "run" / "lrmd"
-    kept = RunDirectory(NodeDirectories.from_environment(), lambda note: None)
+    # Outside tmpfs, each instance starts a writer thread that lasts as long as the process.
+    with mock.patch("ipc.files.directory_writer._is_in_memory", return_value=True):
+        kept = RunDirectory(NodeDirectories.from_environment(), lambda note: None)
     kept.load()
     for name in ("head", "order", "resource-a", "run-1", "values-a"):
         (root / name).write_bytes(data)
