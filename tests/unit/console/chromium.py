@@ -14,6 +14,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from lab.namespaces.node import HANGS_S
+
 PROGRAM = shutil.which("chromium")
 _OPTIONS = (
     "--headless=new", "--no-sandbox", "--disable-gpu", "--remote-debugging-pipe", "--hide-scrollbars",
@@ -171,8 +173,11 @@ class Window:
 
     def wait_until(self, expression: str) -> Any:
         """Return what a script finds, once that is anything."""
+        deadline = time.monotonic() + HANGS_S
         try:
             while not (found := self.tell(expression)):
+                if time.monotonic() > deadline:
+                    raise TimeoutError(f"the page did not reach the expected state within {HANGS_S:g} s")
                 time.sleep(_LOOK_S)
         except BaseException as error:  # that a test's time is over, too
             error.add_note(f"waited for: {expression}")
