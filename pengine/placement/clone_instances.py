@@ -69,8 +69,8 @@ def _plain_keys(instances: list[Resource]) -> list[_Key] | None:
     keys: list[_Key] = []
     nowhere = leaving = 0
     for instance in instances:
-        if instance.found.failed or len(instance.found.running_on) > 1 or _has_colocations(instance):
-            return None
+        if instance.found.failed or len(instance.found.running_on) > 1 or instance.this_with or instance.with_this:
+            return None  # the implicit colocations with a bundle's container also count
         if any(member.found.failed or _has_colocations(member) for member in instance.children):
             return None
         if not instance.found.running_on:
