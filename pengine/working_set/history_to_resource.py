@@ -211,6 +211,9 @@ def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> 
         link_connection(cluster, resource)
         remote = cluster.node_by_id[history.id.lower()]
         remote.shutdown = True
+        # The node states were read before this node existed.
+        states = (each.attributes for each in cluster.state.node_status if (each.id or "").lower() == remote.id.lower())
+        remote.status_attributes = next(states, {})
     if history.container is not None:
         cluster.removed_launched.append((resource, history.container))
     if not cluster.options.stop_removed_resources:
