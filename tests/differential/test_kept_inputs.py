@@ -72,3 +72,12 @@ def test_inputs_with_a_newer_schema_are_also_compared(tmp_path: Path) -> None:
     upgrade_to_4(root)
     root.set("validate-with", "pacemaker-4.0")
     assert compare(kept(tmp_path, etree.tostring(root)), tmp_path, None) == (1, [])
+
+
+@needs_peer
+def test_inputs_are_compared_without_the_options_that_pacemaker_lacks(tmp_path: Path) -> None:
+    meta = '<meta_attributes id="m"><nvpair id="p" name="preempt" value="false"/></meta_attributes>'
+    database = f'<primitive id="db" class="ocf" provider="heartbeat" type="Dummy">{meta}</primitive>'
+    apart = '<rsc_colocation id="apart" score="-INFINITY" rsc="vip" with-rsc="db"/>'
+    inputs = kept(tmp_path, document(f"{HEALTHY}xml resources {database}\nxml constraints {apart}"))
+    assert compare(inputs, tmp_path, None) == (1, [])

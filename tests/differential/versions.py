@@ -33,8 +33,10 @@ _STOP_BEFORE_GUEST_FENCING = re.compile(r"rsc_op stop (\S+) \S+ \S+ - -> (pseudo
 
 
 def with_common_options(document: bytes) -> bytes:
-    """Remove the option that Pacemaker 3 ignores, or set the option whose default differs in 2.1."""
+    """Remove the options that Pacemaker ignores, and set the option whose default differs in 2.1."""
     root = etree.fromstring(document)
+    for pair in root.xpath("//meta_attributes/nvpair[@name = 'preempt' or @name = 'start-retry-delay']"):
+        pair.getparent().remove(pair)
     for options in root.iterfind("configuration/crm_config"):
         if PEER.is_version_3:
             for pair in options.findall("*/nvpair[@name='remove-after-stop']"):
@@ -88,6 +90,13 @@ VERSION_3 = (
     # Pacekeeper deliberately does not migrate to a guest node that is moving or being recovered.
     Rule(
         "a migration to a guest node", "//nvpair[@name = 'allow-migrate'] and //nvpair[@name = 'remote-node']", _ORDER
+    ),
+    # Pacemaker blocks the recovery, because it plans the stop on the target before it knows that the node is online.
+    Rule(
+        "a pending migration from a lost node to a remote node",
+        "//node_state[@in_ccm = 'false' or @in_ccm = 0 or @crmd = 'offline' or @crmd = 0]"
+        "//lrm_rsc_op[@operation = 'migrate_to'][@op-status = -1]/@migrate_target = //node_state[@remote_node]/@uname",
+        frozenset({"actions"}),
     ),
     # Version 3.0.0 fences remote nodes even without quorum.
     Rule(
