@@ -229,6 +229,7 @@ class ClusterFeed:
 
         Return anyway after a timeout.
         """
+        self._looked.set()
         # Use short waits, so that CPU starvation of this low-priority process does not use up the timeout.
         for _ in range(BEGIN_TURNS):
             with contextlib.suppress(TimeoutError):
@@ -268,10 +269,11 @@ class ClusterFeed:
             if attempt:
                 self._known.set()
                 await self._notify()
-            if attempt and self._rc == exit_codes.INSUFFICIENT_PRIVILEGES:
-                self._looked.clear()
-                await self._looked.wait()
+            self._looked.clear()
             await asyncio.sleep(PAUSES_S[min(attempt, len(PAUSES_S) - 1)])
+            if attempt and self._rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+                self._known.clear()  # The next page waits for the retry, because access may have been restored.
+                await self._looked.wait()
             attempt += 1
 
     async def _follow(self, connected: socket.socket) -> None:

@@ -349,3 +349,20 @@ def test_a_large_cib_shows_a_loading_page(tmp_path: Path, monkeypatch: pytest.Mo
             await page_that_says("Cluster is healthy", browser)
 
     asyncio.run(play())
+
+
+def test_the_first_page_after_access_is_restored_is_current(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("console.cluster_subscription.PAUSES_S", (0,))
+    option = '<nvpair id="acl" name="enable-acl" value="true"/></cluster_property_set>'
+
+    async def play() -> None:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
+            await logged_in(browser)
+            here.controller.change(HEALTHY.replace("</cluster_property_set>", option))
+            await eventually(lambda: here.controller.subscribed == 2)
+            await asyncio.sleep(0.5)
+            assert here.controller.subscribed == 2  # the controller would log each denial
+            here.controller.document = HEALTHY.replace('"web', '"renamed')
+            assert "renamed" in (await browser.get("/resources")).text
+
+    asyncio.run(play())
