@@ -47,7 +47,8 @@ class ChangeWatch:
         while True:
             self.wait_until_idle(on_progress, max(deadline - time.monotonic(), POLL_S))
             data, verdict = self._backend.read(), self.verdict(goals)
-            if verdict.is_changing:
+            # A CIB that is filtered by ACLs can suggest actions that the DC has not planned.
+            if verdict.is_changing and not (self.before.is_partial and verdict.is_reached):
                 withheld_end = withheld_end or min(deadline, time.monotonic() + GRACE_S)
                 if self._await_update(data, withheld_end):
                     continue

@@ -77,7 +77,12 @@ def test_visible_failures_are_shown_without_a_guessed_reason(tmp_path: Path) -> 
     as_alice(tmp_path, SICK, dict.fromkeys((WEB, NODES, STATUS), "read"), play)
 
 
-def test_actions_are_offered_only_for_writable_objects(tmp_path: Path) -> None:
+def test_actions_are_offered_only_for_writable_objects(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    waits = []
+    monkeypatch.setattr(
+        "manage.effects.watching.ChangeWatch._await_update", lambda _watch, _data, end: waits.append(end)
+    )
+
     async def play(person: Person) -> None:
         await person.opens("/resources")
         assert [name for name in ("web", "job") if f"resource.stop&amp;name={name}" in person.page] == ["web"]
@@ -87,6 +92,7 @@ def test_actions_are_offered_only_for_writable_objects(tmp_path: Path) -> None:
         assert "web is stopped on n1 Resources that your ACL hides may be interrupted." in told
         told = await person.agrees("Stop web")
         assert told.startswith("Done: Stop web"), told
+        assert not waits  # the actions that the visible part of the CIB suggests never happen
 
     reads = dict.fromkeys((NODES, STATUS, OPTIONS, "//primitive[@id='job']"), "read")
     as_alice(tmp_path, WELL, {WEB: "write", **reads}, play)
