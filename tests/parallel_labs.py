@@ -18,7 +18,7 @@ import xdist
 from lab.namespaces.systemd_node import own_cgroup
 from tests import cpu_time, results
 
-BUSY_MAX = 0.8
+BUSY_MAX = 0.9
 """A further group starts only while less than this share of the CPU time is in use."""
 SAMPLE_S = 3
 OWN_GROUP_S = 15

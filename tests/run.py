@@ -101,9 +101,11 @@ def pytest(*arguments: str) -> tuple[str, ...]:
     return (str(BIN / "python"), "-m", "pytest", "-q", *arguments)
 
 
-def pytest_at_once(*arguments: str, each: Literal["worksteal", "loadfile"] = "worksteal") -> tuple[str, ...]:
-    """Return a pytest command with one worker per processor. `loadfile` keeps each file's tests in one worker."""
-    return pytest("-n", str(os.cpu_count() or 1), "--dist", each, *arguments)
+def pytest_at_once(
+    *arguments: str, each: Literal["worksteal", "loadfile"] = "worksteal", per_cpu: int = 1
+) -> tuple[str, ...]:
+    """Return a pytest command with parallel workers. `loadfile` keeps each file's tests in one worker."""
+    return pytest("-n", str(per_cpu * (os.cpu_count() or 1)), "--dist", each, *arguments)
 
 
 def pytest_labs(*arguments: str) -> tuple[str, ...]:
@@ -118,6 +120,7 @@ def stages(suite: selection.Suite) -> list[Stage]:
     lab_tests = ("tests/lab", f"--ignore={INPUTS}")
     lab = pytest_labs(*lab_tests) if suite == "full" else pytest_at_once(*lab_tests)
     slow = "not lab" if suite == "bulk" else "slow and not lab"  # some quick tests are randomised too
+    per_cpu = 2 if suite == "full" else 1  # many long tests wait for timeouts
     return [
         Stage("lint", (str(BIN / "ruff"), "check", "."), True, 0.5),
         Stage("format", (str(BIN / "ruff"), "format", "--check", "-q", "."), True, 0.5),
@@ -130,7 +133,7 @@ def stages(suite: selection.Suite) -> list[Stage]:
             True,
             2,
         ),
-        Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", slow), False, 6 * factor, 100),
+        Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", slow, per_cpu=per_cpu), False, 6 * factor, 100),
         Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100),
         Stage("lab", lab, False, 9 * factor, 1200),
         Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, beside="lab"),
