@@ -190,6 +190,32 @@ def test_only_additional_stops_of_a_launcher_are_ignored() -> None:
     assert normalise(none, one) == (none, one)
 
 
+NOTIFIED_CLONE = """
+node n1
+node n2 standby=on
+node n3
+state n1 in_ccm=false crmd=offline join=down expected=member
+primitive power stonith:fence_ipmilan
+primitive db ocf:heartbeat:Dummy
+clone dbs db meta notify=true
+history n1 db start 0
+history n2 db start 0
+history n3 db start 0
+"""
+
+
+@needs_peer
+def test_stop_lists_may_name_only_the_fenced_instance(tmp_path: Path) -> None:
+    document = etree.tostring(read(NOTIFIED_CLONE).root)
+    assert compare(document, tmp_path).parts == []
+
+    peer, ours = ask_peer(document, tmp_path), ask_ours(document, tmp_path)
+    lists = "notify_stop_resource={} attributes/CRM_meta_notify_stop_uname={} "
+    unfenced = tuple(action.replace(lists.format("db:0", "n1"), lists.format("db:1", "n2")) for action in ours.actions)
+    peer, wrong = normalise(peer, replace(ours, actions=unfenced))
+    assert wrong.differing(peer) == ["actions"]
+
+
 def test_the_same_seed_gives_the_same_document() -> None:
     assert [generate(seed) for seed in range(20)] == [generate(seed) for seed in range(20)]
     assert generate(1) != generate(2)

@@ -31,6 +31,9 @@ _FENCING_REASON = re.compile(
 _STOP_BEFORE_GUEST_FENCING = re.compile(r"rsc_op stop (\S+) \S+ \S+ - -> (pseudo_event stonith .*)")
 """Matches an edge from the stop of a launcher, with the stop's operation key and the fencing action as groups."""
 
+_FENCED_INSTANCE = re.compile(r" (\S+)_post_notify_stonith_0 ")
+_STOP_LISTS = re.compile(r"notify_stop_resource=(.*?) attributes/CRM_meta_notify_stop_uname=(.*?)(?= [\w/-]+=|$)")
+
 
 def with_common_options(document: bytes) -> bytes:
     """Remove the options that Pacemaker ignores, and set the option whose default differs in 2.1."""
@@ -81,11 +84,6 @@ VERSION_3 = (
         "an expired failure in the Promoted role",
         "//nvpair[@name = 'failure-timeout'] and //lrm_rsc_op[@rc-code = 9]",
         _SCORES | _ORDER,
-    ),
-    Rule(
-        "notifications about several fenced nodes",
-        "//nvpair[@name = 'notify'] and count(//node_state[@in_ccm = 'false' or @crmd = 'offline']) > 1",
-        frozenset({"actions"}),
     ),
     # Pacekeeper deliberately does not migrate to a guest node that is moving or being recovered.
     Rule(
@@ -170,7 +168,28 @@ VERSION_2 = (
 def normalise(peer: Decision, ours: Decision) -> tuple[Decision, Decision]:
     """Return both decisions without the differences that the comparison ignores."""
     ours = _without_further_launcher_stops(peer, ours)
-    return (peer, ours) if PEER.is_version_3 else (_for_version_2(peer), _for_version_2(ours))
+    if PEER.is_version_3:
+        return _with_one_fenced_instance(peer, ours), ours
+    return _for_version_2(peer), _for_version_2(ours)
+
+
+def _with_one_fenced_instance(peer: Decision, ours: Decision) -> Decision:
+    """Shorten Pacemaker's lists of stopped instances in the actions in which Pacekeeper lists only a fenced one.
+
+    Pacekeeper keeps the behaviour of 2.1 here (docs/design/scheduler.md). The actions must otherwise be equal.
+    """
+    fenced = {name for action in peer.actions for name in _FENCED_INSTANCE.findall(action)}
+    unmatched = set(ours.actions) - set(peer.actions)
+
+    def shortened(action: str) -> str:
+        if lists := _STOP_LISTS.search(action):
+            for instance, node in zip(lists[1].split(), lists[2].split(), strict=False):
+                single = f"notify_stop_resource={instance} attributes/CRM_meta_notify_stop_uname={node}"
+                if instance in fenced and (candidate := action.replace(lists[0], single)) in unmatched:
+                    return candidate
+        return action
+
+    return replace(peer, actions=tuple(sorted(map(shortened, peer.actions))))
 
 
 def _without_further_launcher_stops(peer: Decision, ours: Decision) -> Decision:
