@@ -16,6 +16,7 @@ from crmd.incidents.input_events import Fact, FactCollector, NodeLost, PeersRan,
 from crmd.incidents.outage_detection import IncidentBuilder
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
+from pengine.causes.incident_events import Code
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_MS = 250
@@ -43,6 +44,8 @@ class IncidentRecorder:
         self.document: Document | None = None
         self._changed_at = 0
         self._has_open = False
+        self._needs_witness = True
+        """Whether this node's absence may still count as an outage. A starting node can be alone at first."""
         self._unrecorded: set[tuple[str, int]] = set()
         """The lost members that the local CIB still shows as online, as `_online_members` returns them."""
         self._asked: tuple[ClusterState, int, int, int] | None = None
@@ -86,7 +89,7 @@ class IncidentRecorder:
             self._unrecorded &= set() if self.state.idle else _online_members(self.document)
         if self._unrecorded:
             return None
-        if self.seen is None:
+        if self._needs_witness:
             peers = (each for each in node_states(self.document) if each.uname != self._node and each.crmd)
             self._facts += [PeersRan(each.crmd * 1000) for each in peers if each.uname in self.state.members]
         self._asked, self._changed_at = (self.state, at, self._changed_at or at, len(self._facts)), 0
@@ -108,6 +111,7 @@ class IncidentRecorder:
             facts, seen.services, at, changed_at=changed_at, is_idle=state.idle, quorate=state.quorate
         )
         self._has_open = any(not each.is_resting for each in chronicle.open)
+        self._needs_witness = any(each.code == Code.SOFTWARE_STOPPED and each.outages for each in chronicle.open)
         return ended
 
     def trace(self, chronicle: IncidentBuilder) -> Trace | None:

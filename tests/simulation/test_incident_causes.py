@@ -207,13 +207,17 @@ def test_a_move_during_a_manual_fencing_is_not_blamed_on_the_fencing():
     assert ("alice changed the configuration with crm (at-site-a)", True, ["site"]) in site.history()
 
 
-def test_a_returning_node_does_not_report_its_own_absence_as_an_outage():
+@pytest.mark.parametrize("alone_ms", [0, 300, 2000])
+def test_a_returning_node_does_not_report_its_own_absence_as_an_outage(alone_ms):
     site = Site()
     site.crash_and_view("b")
     site.run(6000)
     site.results["b", "web", "start"] = (-1, 3000)
     site.boot("b")
     site.run(10)
+    if alone_ms:  # Corosync forms a membership of one before it finds the other nodes.
+        site.install("b")
+        site.run(alone_ms)
     site.install(*MEMBERS)
     assert site.history() == [("b lost (no heartbeat on any link)", False, ["site"]), ("b joined", True, ["site"])]
     assert "software_stopped" not in [each.code for each in site.recorded.ended["b"]]
