@@ -70,7 +70,7 @@ class SecretReplication:
         """The time of the next exchange."""
         self._retry_s = CHECK_S
         self._warnings: set[str] = set()
-        self._failures: set[SecretFailure] = set()
+        self._failures: dict[SecretFailure, set[str]] = {}
         self._failures_version: tuple[int, ...] = ()
         self._cleared: dict[SecretFailure, Records] = {}
         """The secrets that the resource had when its failure was cleared. Another cleanup with them would be futile."""
@@ -275,7 +275,8 @@ class SecretReplication:
         state, document = self._now()
         if (version := (state.view, *state.cib_version)) != self._failures_version:
             known, self._failures, self._failures_version = self._failures, secret_failures(document), version
-            if self._failures - known:
+            # An operation can be cleaned up and fail again between two checks.
+            if any(attempts.difference(known.get(each, ())) for each, attempts in self._failures.items()):
                 self._due = 0.0
 
     async def _clear_failures(self) -> None:

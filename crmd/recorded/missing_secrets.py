@@ -28,9 +28,12 @@ class SecretFailure(NamedTuple):
     operation: str
 
 
-def secret_failures(document: Document) -> set[SecretFailure]:
-    """Return the recorded operations that lacked a secret."""
-    return set(map(_place, _FAILED(document.root)))
+def secret_failures(document: Document) -> dict[SecretFailure, set[str]]:
+    """Return the recorded operations that lacked a secret, each with the transition keys that identify its attempts."""
+    failures: dict[SecretFailure, set[str]] = {}
+    for entry in _FAILED(document.root):
+        failures.setdefault(_place(entry), set()).add(entry.get("transition-key", ""))
+    return failures
 
 
 def failed_probes(document: Document, node: str) -> set[str]:

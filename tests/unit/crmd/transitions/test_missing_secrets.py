@@ -2,10 +2,13 @@
 # ruff: noqa: SLF001 - the simulated agents have no secret files
 
 import re
+from unittest.mock import patch
 
 import pytest
 
+from crmd.daemon.secret_replication import SecretReplication
 from crmd.messages import CleanupResource, UpdateAttribute
+from ipc.files.node_directories import NodeDirectories
 from lab.simulator.checks.resources import ResourceWatch
 from lab.simulator.nodes.agents import SimulatedResources
 from lrmd.events import AgentNotRun
@@ -88,3 +91,26 @@ def test_unprobed_instance_is_stopped_before_the_service_moves(lacking, kind, re
     assert "db_stop_0 on n3" in sent[: sent.index(takeover)]
     assert "db_stop_0 on n2" not in sent
     assert (cluster.where("db"), cluster.fence_log) == (["n2"], [])
+
+
+@pytest.mark.parametrize("kind", ["primitive"])
+def test_probe_that_fails_again_between_two_checks_starts_another_exchange(lacking, kind, tmp_path):
+    cluster, _ = without_secret_on_n3(lacking, kind)
+
+    def now():
+        return cluster.machines["n3"].controller_state(), cluster.controller("n3").document
+
+    with patch("crmd.daemon.secret_replication.WorkerThread"):
+        replication = SecretReplication(NodeDirectories(*[tmp_path] * 4), now, pytest.fail, pytest.fail, pytest.fail)
+
+    def starts_exchange():
+        replication._due = None
+        replication._find_failures()
+        return replication._due is not None
+
+    assert starts_exchange()
+    ask(cluster, UpdateAttribute(id=1, node="n2", name="rack", value="7", lifetime="forever"))
+    assert not starts_exchange()
+    ask(cluster, CleanupResource(1, "db", "n3", refresh=True))
+    assert starts_exchange()
+    assert not starts_exchange()
