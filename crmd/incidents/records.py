@@ -110,6 +110,8 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
     found: list[Incident] = []
     by_hour: dict[int, list[Incident]] = {}
     for one in sorted(map(_without_false_recoveries, accounts), key=uncertainty):
+        if one.is_resting and not (one.outages or one.is_whole or one.ended):
+            continue  # A returning node has withdrawn the outages, and discards the record once the cluster is idle.
         hours = range(one.began // _HOUR_MS - 1, (one.ended or now) // _HOUR_MS + 2)
         near = (other for hour in hours for other in by_hour.get(hour, ()))
         same = next((other for other in near if _is_same(other, one, now)), None)

@@ -215,12 +215,25 @@ def test_a_returning_node_does_not_report_its_own_absence_as_an_outage(alone_ms)
     site.results["b", "web", "start"] = (-1, 3000)
     site.boot("b")
     site.run(10)
-    if alone_ms:  # Corosync forms a membership of one before it finds the other nodes.
+    if alone_ms:
         site.install("b")
         site.run(alone_ms)
     site.install(*MEMBERS)
     assert site.history() == [("b lost (no heartbeat on any link)", False, ["site"]), ("b joined", True, ["site"])]
     assert "software_stopped" not in [each.code for each in site.recorded.ended["b"]]
+
+
+def test_a_withdrawn_absence_is_not_listed_while_the_cluster_is_busy():
+    site = Site(location("site", "a", 500))
+    site.stop_node("b")
+    site.run(6000)
+    site.results["b", "web", "monitor"] = (-1, 1000)
+    site.boot("b")
+    site.run(10)
+    site.install(*MEMBERS)
+    for _ in range(40):
+        site.run(100)
+        assert site.recorded.incidents() == []
 
 
 def test_a_drill_is_the_cause_of_its_own_moves_only():
