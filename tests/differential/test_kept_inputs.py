@@ -81,3 +81,9 @@ def test_inputs_are_compared_without_the_options_that_pacemaker_lacks(tmp_path: 
     apart = '<rsc_colocation id="apart" score="-INFINITY" rsc="vip" with-rsc="db"/>'
     inputs = kept(tmp_path, document(f"{HEALTHY}xml resources {database}\nxml constraints {apart}"))
     assert compare(inputs, tmp_path, None) == (1, [])
+
+
+@needs_peer
+def test_inputs_are_compared_without_migration_announcements(tmp_path: Path) -> None:
+    announced = f"{HEALTHY}node n2\nhistory n2 vip monitor 7 migrate_source=n1 migrate_target=n2"
+    assert compare(kept(tmp_path, document(announced)), tmp_path, None) == (1, [])

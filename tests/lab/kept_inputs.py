@@ -87,13 +87,24 @@ def _merge_attributes(root: etree._Element) -> etree._Element:
     return root
 
 
+def _without_migration_markers(document: bytes) -> bytes:
+    """Turn migration announcements, early probes and early stops into the plain results that Pacemaker takes them for.
+
+    Pacekeeper deliberately repeats these operations (docs/design/scheduler.md), which the transcripts check.
+    """
+    root = etree.fromstring(document)
+    for entry in root.xpath("//lrm_rsc_op[@operation = 'monitor' or (@operation = 'stop' and not(@migrate_target))]"):
+        etree.strip_attributes(entry, "migrate_source", "migrate_target")
+    return etree.tostring(root)
+
+
 def compare(inputs: KeptInputs, scratch: Path, most: int | None) -> tuple[int, list[str]]:
     """Run both schedulers on up to `most` inputs (all if None). Return the number compared and the differences."""
     compared = 0
     found: list[str] = []
     for test, document in inputs.documents()[:most]:
         try:
-            parts, peer, ours = disagreement(document, scratch)
+            parts, peer, ours = disagreement(_without_migration_markers(document), scratch)
         except Refused as error:
             found.append(f"{test}: refused: {error}")
             continue
