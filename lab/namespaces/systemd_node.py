@@ -36,7 +36,7 @@ echo $$ >"$CGROUP/cgroup.procs"
 exec 3<&-
 exec unshare --fork --kill-child --pid --mount --uts --ipc --net --cgroup sh -ec '
 mount --make-rprivate /
-R=$(mktemp -d); mount -t tmpfs -o mode=755 tmpfs "$R"
+R=$OWN/../mount-point; mount -t tmpfs -o mode=755 tmpfs "$R"
 for source in "$IMAGE"/*; do
     d=/${source##*/}
     case $d in
@@ -211,7 +211,7 @@ class SystemdNode(Node):
 
     def _start_holder(self, _plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> "subprocess.Popen[bytes]":
         self._cgroup.mkdir(exist_ok=True)
-        for name in ("own", "units"):
+        for name in ("own", "units", "mount-point"):
             (self.directory / name).mkdir(exist_ok=True)
         environment = {
             "PATH": os.environ["PATH"],
