@@ -79,8 +79,8 @@ class Stage:
     """The usual duration on two cores."""
     long_s: int = 0
     """The budget for its batch of long tests, by their declared times."""
-    beside: str = ""
-    """A mostly idle stage, during which this stage runs at low priority."""
+    background: bool = False
+    """Whether it runs at low priority beside the other stages, to use the CPU time that they leave idle."""
 
 
 @dataclass(frozen=True)
@@ -126,7 +126,7 @@ def stages(suite: selection.Suite) -> list[Stage]:
         Stage("format", (str(BIN / "ruff"), "format", "--check", "-q", "."), True, 0.5),
         Stage("imports", (str(BIN / "lint-imports"),), True, 0.5),
         Stage("docs", (str(BIN / "mkdocs"), "build"), False, 0.5),
-        Stage("types", (str(BIN / "mypy"),), False, 4, beside="lab"),
+        Stage("types", (str(BIN / "mypy"),), False, 4, background=True),
         Stage(
             "quick",
             pytest_at_once("tests/unit", "tests/transcripts", "tests/guards", "-m", selection.QUICK_MARKERS),
@@ -136,7 +136,7 @@ def stages(suite: selection.Suite) -> list[Stage]:
         Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", slow, per_cpu=per_cpu), False, 6 * factor, 100),
         Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100),
         Stage("lab", lab, False, 9 * factor, 1200),
-        Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, beside="lab"),
+        Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, background=True),
         Stage("inputs", pytest(INPUTS), False, 1 * factor),
     ]
 
@@ -245,14 +245,11 @@ class Runner:
     def run_stages(self, chosen: list[Stage]) -> list[Outcome]:
         for test in (test for stage in chosen for test in self._results(stage) if test.error):
             print(f"== failed before the interruption: {test.test}\n{test.error}", flush=True)  # noqa: T201
-        outcomes: list[Outcome] = []
-        names = {stage.name for stage in chosen}
-        for stage in (stage for stage in chosen if stage.beside not in names):
-            with ExitStack() as stack:
-                others = [other for other in chosen if other.beside == stage.name]
-                started = [stack.enter_context(in_the_background(other, self._planned(other))) for other in others]
-                outcomes += [self._finish(stage), *map(self._finish, others, started)]
-        return outcomes
+        foreground = [stage for stage in chosen if not stage.background] or chosen
+        background = [stage for stage in chosen if stage not in foreground]
+        with ExitStack() as stack:
+            started = [stack.enter_context(in_the_background(stage, self._planned(stage))) for stage in background]
+            return [*map(self._finish, foreground), *map(self._finish, background, started)]
 
     def _finish(self, stage: Stage, background: tuple[subprocess.Popen[bytes], Path] | None = None) -> Outcome:
         print(f"== {stage.name}: {' '.join(stage.command)}", flush=True)  # noqa: T201
@@ -374,9 +371,9 @@ def watched(stage: Stage, process: subprocess.Popen[bytes]) -> Iterator[None]:
 def report(outcomes: list[Outcome]) -> None:
     """Summarise the run with one line per stage, any notes, and the totals."""
     lines = ["", "== stages"]
-    names = [outcome.stage.name for outcome in outcomes]
+    has_foreground = not all(outcome.stage.background for outcome in outcomes)
     for each in outcomes:
-        after = f" after {each.stage.beside}, beside which it ran" if each.stage.beside in names else ""
+        after = " after the other stages, beside which it ran" if each.stage.background and has_foreground else ""
         verdict = (
             "FAILED" if not each.ok else "skipped" if {test.outcome for test in each.tests} == {"skipped"} else "ok"
         )

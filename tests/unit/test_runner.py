@@ -213,12 +213,25 @@ def test_shared(cluster, number): ...
 
 @pytest.mark.slow
 def test_a_background_stage_runs_once_with_or_without_its_foreground_stage(tmp_path):
-    types = run.Stage("types", ("false",), False, 1, beside="lab")
+    types = run.Stage("types", ("false",), False, 1, background=True)
     lab = run.Stage("lab", ("true",), False, 1)
-    seeds = run.Stage("seeds", ("true",), False, 1, beside="lab")
+    seeds = run.Stage("seeds", ("true",), False, 1, background=True)
     runner = run.Runner("standard", tmp_path, retry=False)
     outcomes = runner.run_stages([types, lab, seeds]) + runner.run_stages([seeds])
     assert [(each.stage, each.ok) for each in outcomes] == [(lab, True), (types, False), (seeds, True), (seeds, True)]
+
+
+@pytest.mark.slow
+def test_a_background_stage_overlaps_the_first_and_the_last_stage(tmp_path):
+    def stage(name, script, **options):
+        return run.Stage(name, ("timeout", "60", "sh", "-c", f"cd {tmp_path}; {script}"), False, 1, **options)
+
+    chosen = [
+        stage("first", "until [ -e started ]; do sleep 0.05; done"),
+        stage("seeds", "touch started; until [ -e ended ]; do sleep 0.05; done", background=True),
+        stage("last", "touch ended"),
+    ]
+    assert [each.ok for each in run.Runner("standard", tmp_path, retry=False).run_stages(chosen)] == [True] * 3
 
 
 def test_more_labs_than_cpus_start_only_when_cpu_time_is_free(tmp_path, monkeypatch):
