@@ -61,6 +61,7 @@ LABS_PER_CPU = 5
 SLOWEST_FILES = 25
 TESTS_FAILED, NO_TESTS = 1, 5
 """Exit codes of pytest."""
+INTERRUPTED = 128 + signal.SIGINT
 UNFINISHED_RUNS = ROOT / "build/unfinished-tests"
 LAST_RESULTS = ROOT / "build/test-results"
 INPUTS = "tests/lab/test_written_inputs.py"
@@ -186,9 +187,13 @@ def main() -> int:
     if options.failed and not (chosen := [stage for stage in chosen if stage.name in failures]):
         parser.error(f"--failed: {LAST_RESULTS / suite} records no failure of these stages")
     resumable = suite in RESUMABLE and not options.failed
-    with resumable_directory(chosen) if resumable else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
-        outcomes = Runner(suite, Path(path), options.again, options.strict_skips, failures).run_stages(chosen)
-        save(suite, outcomes, keep_earlier=options.failed)
+    try:
+        with resumable_directory(chosen) if resumable else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
+            outcomes = Runner(suite, Path(path), options.again, options.strict_skips, failures).run_stages(chosen)
+            save(suite, outcomes, keep_earlier=options.failed)
+    except KeyboardInterrupt:
+        print("\n== interrupted" + ("; repeat the command to resume" if resumable else ""))  # noqa: T201
+        return INTERRUPTED
     if resumable:
         report_durations([test for outcome in outcomes for test in outcome.tests])
     report(outcomes)

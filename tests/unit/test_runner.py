@@ -250,6 +250,19 @@ def test_the_tests_with_allowed_skips_exist():
     assert [path for path in paths if not path.exists()] == []
 
 
+def test_an_interrupted_full_run_explains_how_to_resume(tmp_path, monkeypatch, capsys):
+    def interrupt(_runner, _chosen):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(run, "ROOT", tmp_path)
+    monkeypatch.setattr(run, "UNFINISHED_RUNS", tmp_path / "build")
+    monkeypatch.setattr(run.Runner, "run_stages", interrupt)
+    monkeypatch.setattr("sys.argv", ["run", "--full"])
+    assert run.main() == 130
+    assert "repeat the command to resume" in capsys.readouterr().out
+    assert len(list(run.UNFINISHED_RUNS.iterdir())) == 1
+
+
 def test_a_full_run_is_resumed_only_on_unchanged_code(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "ROOT", tmp_path)
     monkeypatch.setattr(run, "UNFINISHED_RUNS", tmp_path / "build")
