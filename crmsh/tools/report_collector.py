@@ -243,10 +243,24 @@ class NodeCollector:
         )
         self._write("corosync.txt", self._masking.raw("".join(map(_command_output, OF_COROSYNC))))
         with suppress(Failure):  # already reported above
-            if log := log_reading.log_file():
-                self._log(log, "corosync.log")
-            elif text := log_reading.journal(f"--since=@{self._request.since}", f"--until=@{self._request.until}"):
-                self._write("corosync.log", self._masking.text(text))
+            self._corosync_log(*log_reading.log_file())
+
+    def _corosync_log(self, log: Path | None, is_used: bool) -> None:
+        """Collect the entries of Corosync's log file. If the file is no longer used, append the journal's entries."""
+        name = "corosync.log"
+        # Corosync creates an empty file even with `to_logfile: no`.
+        if log is not None and (is_used or (os.path.isfile(log) and os.path.getsize(log))):
+            self._log(log, name)
+        if is_used:
+            return
+        try:
+            text = log_reading.journal(f"--since=@{self._request.since}", f"--until=@{self._request.until}")
+        except Failure as failure:
+            self.problems.append(failure.text)
+            return
+        if text:
+            with (self._into / name).open("a", encoding="utf-8") as file:
+                file.write(self._masking.text(text))
 
     def _system_log(self) -> None:
         since, until = self._request.since, self._request.until

@@ -15,13 +15,14 @@ _JOURNAL_LINES_MAX = 30_000
 _JOURNAL_S = 120
 
 
-def log_file() -> Path | None:
-    """Return Corosync's log file, or None if Corosync has not logged to a file. Raises Failure."""
+def log_file() -> tuple[Path | None, bool]:
+    """Return the log file that corosync.conf names, and whether Corosync is set to write to it. Raises Failure.
+
+    An unused file can still contain entries, for example from the distribution's example configuration.
+    """
     root = local_corosync.read_root()
     name = root.get("logging.logfile")
-    # Corosync creates an empty file even with `to_logfile: no`.
-    is_used = root.get("logging.to_logfile") != "no" or (os.path.exists(name) and os.path.getsize(name))
-    return Path(name) if name and is_used else None
+    return (Path(name), root.get("logging.to_logfile") == "yes") if name else (None, False)
 
 
 def journal(*options: str) -> str:
@@ -36,8 +37,8 @@ def journal(*options: str) -> str:
 
 def recent_log() -> str:
     """Return the end of Corosync's log. Raises Failure."""
-    path = log_file()
-    if path is None or local_corosync.read_root().get("logging.to_logfile") == "no":
+    path, is_used = log_file()
+    if path is None or not is_used:
         return journal()
     try:
         with path.open("rb") as file:

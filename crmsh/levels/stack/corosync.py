@@ -317,7 +317,7 @@ LEVEL = Level(
         Command("status", on_corosync(status, _status_native), "status [ring|quorum|qdevice|qnetd]",
                 "show the status of the links, quorum or quorum device", maximum=1,
                 arguments=("ring|quorum|qdevice|qnetd",), example="status quorum"),
-        Command("log", on_corosync(log), "log", "show the end of Corosync's log file", maximum=0),
+        Command("log", on_corosync(log), "log", "show the end of Corosync's log", maximum=0),
     ),
     below={"link": "crmsh.levels.stack.corosync_link"},
 )  # fmt: skip

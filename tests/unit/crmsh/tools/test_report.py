@@ -15,6 +15,7 @@ import pytest
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_digest
 from crmsh.shell.report_arguments import read_request
+from host.corosync import log_reading
 from ipc.log.record import Note
 from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry
@@ -337,18 +338,56 @@ def test_raw_rule_masks_a_value_in_all_files(cib: Path, tmp_path: Path) -> None:
     assert "sanitize_rule" in next(part.rglob("crm.conf")).read_text()
 
 
+IN_FILE, IN_JOURNAL = "Mar 01 10:00:05 in the file\n", "2026-03-01T10:00:06+0000 in the journal\n"
+
+
+@pytest.fixture
+def corosync_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    """A function that sets Corosync's `to_logfile` line and the contents of its log file and of the journal."""
+
+    def arrange(setting, in_file, in_journal):
+        (log := tmp_path / "corosync.log").write_text(in_file)
+        conf = f"logging {{\n{setting}\nlogfile: {log}\n}}\n"
+        monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
+        monkeypatch.setattr("host.corosync.local_corosync.read_text", lambda: conf)
+        monkeypatch.setattr("crmsh.tools.report_collector.OF_COROSYNC", ())
+        monkeypatch.setattr("host.corosync.log_reading.journal", lambda *_: in_journal)
+
+    return arrange
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("content", ["", "Mar 01 10:00:05 started\n"])
-def test_disabled_corosync_log_is_omitted_if_empty(
-    cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, content: str
+@pytest.mark.parametrize(
+    ("setting", "in_file", "in_journal", "expected"),
+    [
+        ("to_logfile: yes", IN_FILE, IN_JOURNAL, IN_FILE),
+        ("to_logfile: no", "", "", None),
+        ("to_logfile: no", IN_FILE, "", IN_FILE),
+        ("to_logfile: no", "", IN_JOURNAL, IN_JOURNAL),
+        ("to_logfile: no", "Feb 01 09:00:00 before the period\n", IN_JOURNAL, IN_JOURNAL),
+        ("to_logfile: no", IN_FILE, IN_JOURNAL, IN_FILE + IN_JOURNAL),
+        ("", "", IN_JOURNAL, IN_JOURNAL),
+    ],
+)
+def test_former_corosync_log_file_does_not_hide_the_journal(
+    cib: Path, corosync_logs, setting, in_file, in_journal, expected
 ) -> None:
-    (log := tmp_path / "corosync.log").write_text(content)
-    conf = f"logging {{\nto_logfile: no\nlogfile: {log}\n}}\n"
-    monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
-    monkeypatch.setattr("host.corosync.local_corosync.read_text", lambda: conf)
-    monkeypatch.setattr("crmsh.tools.report_collector.OF_COROSYNC", ())
-    monkeypatch.setattr("host.corosync.log_reading.journal", lambda *_: "")
-    assert (collect(cib)[0] / "corosync.log").exists() == bool(content)
+    corosync_logs(setting, in_file, in_journal)
+    collected = collect(cib)[0] / "corosync.log"
+    assert (collected.read_text() if collected.exists() else None) == expected
+    assert log_reading.recent_log() == (in_file if setting == "to_logfile: yes" else in_journal)
+
+
+@pytest.mark.slow
+def test_unreadable_journal_is_reported(cib: Path, corosync_logs, monkeypatch: pytest.MonkeyPatch) -> None:
+    def unreadable(*_):
+        raise Failure(1, "cannot read Corosync's log from the journal")
+
+    corosync_logs("to_logfile: no", IN_FILE, "")
+    monkeypatch.setattr("host.corosync.log_reading.journal", unreadable)
+    part, warnings = collect(cib)
+    assert "cannot read Corosync's log from the journal" in warnings
+    assert (part / "corosync.log").read_text() == IN_FILE
 
 
 def test_report_fails_if_no_node_sends_data(cib: Path, tmp_path: Path) -> None:
