@@ -91,6 +91,7 @@ class StreamHub:
         self._tried: dict[tuple[str, str], Milliseconds] = {}
         """The time of the last connection attempt, by (link, peer)."""
         self._connecting: dict[tuple[str, str], asyncio.Task[None]] = {}
+        """The attempts in progress, by (link, peer). An attempt includes its handshake."""
         self._newest: dict[tuple[str, str], StreamEnd] = {}
         """The most recently established connection, by (link, peer). It may have closed since."""
         self._addresses: dict[tuple[str, str], str] = {}
@@ -313,6 +314,7 @@ class StreamHub:
         end.follows_routes = not is_bound
         self._unproven.add(end)
         await loop.create_connection(lambda: end, sock=sock)
+        await end.handshake_ended.wait()
 
     def link_of(self, own: SocketAddress, address: str, peer: str) -> StreamLink | None:
         """Return the cluster link on which an incoming TCP connection arrived, or None if the peer has not been seen on
@@ -363,6 +365,8 @@ class StreamEnd(asyncio.Protocol):
         """The connection's maximum packet size. None for an incoming connection, whose size the peer controls."""
         self.follows_routes = False
         """Whether this is an outgoing connection that is not bound to its link's interface."""
+        self.handshake_ended = asyncio.Event()
+        """Set when the connection is either established or closed."""
         self._hub = hub
         self._handshake = handshake
         self._seals: StreamSeals | None = None
@@ -412,6 +416,7 @@ class StreamEnd(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         if self._limit is not None:
             self._limit.cancel()
+        self.handshake_ended.set()
         self._hub.ended(self)
 
     def send(self, segment: Segment) -> None:
@@ -455,6 +460,7 @@ class StreamEnd(asyncio.Protocol):
                 self._limit.cancel()
             if self.udp is None:
                 self.udp = self._hub.link_of(self.own, self._address, self.peer.name)
+            self.handshake_ended.set()
             self._hub.established(self, self.peer)
 
     def _handshake_took_too_long(self) -> None:
