@@ -44,7 +44,6 @@ from crmd.member.reachability_probes import PING_TIMER, Pings
 from crmd.member.remote_connections import LINK_BEAT_TIMER, Connections
 from crmd.messages import (
     CheckFencing,
-    Failed,
     FenceHistory,
     NodeTask,
     QueryDevices,
@@ -55,7 +54,6 @@ from crmd.messages import (
 from crmd.node_shutdown import NodeShutdown
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
-    FENCING_CHECKS,
     NO_TERM,
     CancelOrder,
     CibHere,
@@ -94,7 +92,6 @@ from heartbeat.messages import (
     ViewInstalled,
     Welcome,
 )
-from ipc import exit_codes
 from ipc.log.record import Level
 from ipc.time_units import Milliseconds
 from lrmd.messages import Ran
@@ -154,7 +151,6 @@ class LocalMember:
         """
         me = self._me = settings.node
         self._outbox = outbox
-        self._all_know = all_know
         self._replica = replica
         self.started = now
         self.cib = cib = CibView(replica, settings.zone)
@@ -198,7 +194,7 @@ class LocalMember:
         self.fencing_checks.yield_to_fencing(self.follower.fencing.resets)
         self._device_queries.yield_to_fencing(self.follower.fencing.resets)
         self.private.advance(now)
-        self.clients.advance()
+        self.clients.advance(now)
 
     # views
 
@@ -411,12 +407,6 @@ class LocalMember:
         match event.request:
             case FenceHistory() as wanted:
                 self._outbox.put(ToClient(event.client, self.local_fencer.history(wanted, event.user, now)))
-            case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
-                text = (
-                    "testing the fencing devices requires all members to have joined and to run a version "
-                    "that supports it"
-                )
-                self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
             case QueryDevices() as query:
                 self._device_queries.submit(event, query, now, has_executor=self.fencing_checks.has_executor)
             case UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes:

@@ -3,6 +3,9 @@
 Each request is answered exactly once. If the DC changes, repeatable requests are resent to the new one. A fencing
 request is never resent. The previous DC completes it and reports the result, or the client is told that the outcome is
 unknown.
+
+A request that needs a capability of all members waits during an election, because only the new DC knows the
+capabilities.
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.outbox import Outbox, TellDc
-from crmd.peer_messages import DAMPENING, FILES, NODE_TASKS, SERVICE_RELOADS, Forward, ForwardAnswer
+from crmd.peer_messages import DAMPENING, FENCING_CHECKS, FILES, NODE_TASKS, SERVICE_RELOADS, Forward, ForwardAnswer
 from crmd.recorded.attribute_delays import set_delay, stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
@@ -59,6 +62,8 @@ from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 
 WAIT_TIMER = Timer(TimerOwner.TOOLS, "wait")
+ELECTION_WAIT_MS = 10_000
+"""How long a request waits for the members to join a DC."""
 METADATA_TIMEOUT_MS = 30_000
 NUMBER_BITS = 20
 """The shift that turns the controller's start time in milliseconds into its first request number."""
@@ -119,6 +124,8 @@ class ToolRequests:
         self._all_know = all_know
         self._has_heard = has_heard
         self._open: dict[int, _Open] = {}
+        self._deferred: dict[int, ClientAsked] = {}
+        """The requests that wait for the end of an election. They have not been sent, so they are not in `_open`."""
         self._dc = ""
         self._resend_due = False
         self._last = incarnation << NUMBER_BITS
@@ -134,25 +141,54 @@ class ToolRequests:
 
     def submit(self, event: ClientAsked, now: Milliseconds) -> None:
         """Handle a client's request locally, or forward it to the responsible node."""
-        request, user = self._by_name(event.request), event.user
-        if len(self._open) >= OPEN_MAX:
+        if len(self._open) + len(self._deferred) >= OPEN_MAX:
             text = "too many requests are pending, try again later"
-            self._outbox.put(ToClient(event.client, Failed(request.id, exit_codes.TIMEOUT, text)))
+            self._outbox.put(ToClient(event.client, Failed(event.request.id, exit_codes.TIMEOUT, text)))
             return
         number = self.next_number()
+        if self._membership.names and not self._has_joined and self._lacks_support(event.request):
+            self._deferred[number] = event
+            self._outbox.timer(WAIT_TIMER.of(number), now + ELECTION_WAIT_MS)
+        else:
+            self._route(number, event, now)
+
+    @property
+    def _has_joined(self) -> bool:
+        """Whether this node has joined a DC and knows which capabilities the members support."""
+        return bool(self._dc) and self._has_heard()
+
+    def _lacks_support(self, request: ClientRequest) -> bool:
+        """Return whether the request needs a capability that not every member is known to support."""
+        match request:
+            case ReloadResource():
+                return not self._all_know(SERVICE_RELOADS)
+            case ChangeFiles():
+                return not self._all_know(FILES)
+            case CheckFencing():
+                return not self._all_know(FENCING_CHECKS)
+        return isinstance(request, NodeTask) and request.node != self._me and not self._all_know(NODE_TASKS)
+
+    def _route(self, number: int, event: ClientAsked, now: Milliseconds) -> None:
+        request, user = self._by_name(event.request), event.user
         self._open[number] = _Open(event.client, request, user, event.asker, self._dc)
         match request:
             case ApplyCib():
                 self._outbox.put(ToolWrite(number, request.requests, user, event.program, request.force))
             case UpdateAttribute():
                 self._update_attribute(number, request, user, event.program)
+            case CheckFencing() if self._lacks_support(request):
+                text = (
+                    "testing the fencing devices requires all members to have joined and to run a version "
+                    "that supports it"
+                )
+                self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
             case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if (
                 not self._may(user, request)
             ):
                 node = request.target if isinstance(request, Fence | ConfirmFenced) else request.node or "all nodes"
                 text = f"permission denied: this request requires write access to the status of {node} in the ACLs"
                 self._close(number, Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text))
-            case ReloadResource() if not self._all_know(SERVICE_RELOADS):
+            case ReloadResource() if self._lacks_support(request):
                 self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, NOT_SUPPORTED))
             case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced():
                 self._outbox.put(TellDc(Forward(number, request, user, event.asker)))
@@ -218,7 +254,7 @@ class ToolRequests:
             self._close(
                 number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is not currently a cluster member")
             )
-        elif request.node != self._me and not self._all_know(NODE_TASKS):
+        elif self._lacks_support(request):
             text = (
                 "running a task on another node requires all members to have joined and to run a version "
                 "that supports it"
@@ -234,31 +270,37 @@ class ToolRequests:
         """
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
-        if request.node in self._membership.names and (request.node == self._me or self._all_know(NODE_TASKS)):
+        if request.node in self._membership.names and not self._lacks_support(request):
             self._outbox.send(request.node, Forward(number, request, "", asker))
         else:
             text = f"the membership changed before {request.node} answered"
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
-    def advance(self) -> None:
-        """Resend the unanswered commands, inspections and dry runs of file changes after an election.
+    def advance(self, now: Milliseconds) -> None:
+        """Continue after an election, once the new DC has reported which capabilities the members support.
 
-        They are held back until the new DC has reported which features the members support.
+        Resend the unanswered commands, inspections and dry runs of file changes. Then route the deferred requests.
         """
-        if self._resend_due and self._dc and self._has_heard():
+        if not self._has_joined:
+            return
+        if self._resend_due:
             self._resend_due = False
             for number, entry in list(self._open.items()):
                 if isinstance(entry.request, NodeTask):
                     self._resend_node_task(number, entry.request, entry.asker)
                 elif isinstance(entry.request, ChangeFiles) and entry.request.trial:
                     self._change_files(number, entry.request, entry.user, entry.asker)
+        deferred, self._deferred = self._deferred, {}
+        for number, event in deferred.items():
+            self._outbox.cancel(WAIT_TIMER.of(number))
+            self._route(number, event, now)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
         """Forward a client's change of ha.cf or authkeys to the DC.
 
         The change requires quorum, so that two partitions cannot end up with different authentication keys.
         """
-        if not self._all_know(FILES):
+        if self._lacks_support(request):
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, *NOT_ALL))
         elif not (self._membership.quorum.config_writes or request.force or request.trial):
             text = (
@@ -429,9 +471,14 @@ class ToolRequests:
                     self._outbox.put(TellDc(Forward(number, entry.request, entry.user, entry.asker)))
 
     def expired(self, number: int) -> None:
-        """Fail a `WaitIdle` request that has timed out."""
-        entry = self._open.get(number)
-        if entry is not None:
+        """Fail a deferred request or a `WaitIdle` request that has timed out."""
+        if (event := self._deferred.pop(number, None)) is not None:
+            text = (
+                f"the request was not sent, because the members did not join a DC within {ELECTION_WAIT_MS // 1000} s; "
+                "check 'crm status' and try again"
+            )
+            self._outbox.put(ToClient(event.client, Failed(event.request.id, exit_codes.UNAVAILABLE, text)))
+        elif (entry := self._open.get(number)) is not None:
             self._close(
                 number, Failed(entry.request.id, exit_codes.TIMEOUT, "timed out waiting for the cluster to become idle")
             )
