@@ -22,7 +22,8 @@ def log_file() -> tuple[Path | None, bool]:
     """
     root = local_corosync.read_root()
     name = root.get("logging.logfile")
-    return (Path(name), root.get("logging.to_logfile") == "yes") if name else (None, False)
+    default = "yes" if "yes" in root.all("logging.logger_subsys.to_logfile") else "no"
+    return (Path(name), root.get("logging.to_logfile", default) == "yes") if name else (None, False)
 
 
 def journal(*options: str) -> str:

@@ -378,6 +378,11 @@ def test_former_corosync_log_file_does_not_hide_the_journal(
     assert log_reading.recent_log() == (in_file if setting == "to_logfile: yes" else in_journal)
 
 
+def test_log_file_of_one_corosync_subsystem_is_read(corosync_logs) -> None:
+    corosync_logs("logger_subsys {\nsubsys: QUORUM\nto_logfile: yes\n}", IN_FILE, IN_JOURNAL)
+    assert log_reading.recent_log() == IN_FILE
+
+
 @pytest.mark.slow
 def test_unreadable_journal_is_reported(cib: Path, corosync_logs, monkeypatch: pytest.MonkeyPatch) -> None:
     def unreadable(*_):
