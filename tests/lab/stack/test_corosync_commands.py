@@ -134,7 +134,7 @@ def test_nodes_are_added_and_removed_without_downtime() -> None:
         assert f'id="{site.do("crm_node -i", "node3").strip()}" uname="node3"' in site.do("cibadmin -Q -o nodes")
         assert (starts(site), site.lab.fencings) == (1, [])
         assert "not the same" not in site.do(
-            "crm report -f 1H /root/report; tar -xOf report.tar* --wildcards '*/analysis.txt'"
+            "crm report -f 1H report; tar -xOf report.tar* --wildcards '*/analysis.txt'"
         )
         # The log file ends with the example configuration, so only the journal has the cluster's own events.
         assert "Members[2]" in site.do("tar -xOf report.tar* --wildcards '*/node3/corosync.log'")
