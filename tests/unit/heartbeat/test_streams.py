@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+from contextlib import closing
 from itertools import count
 from types import SimpleNamespace
 
@@ -46,7 +47,7 @@ def test_slow_handshake_does_not_open_a_second_connection_but_a_failed_one_does(
             hub.on_peer_seen(link, Member(name, 1), next(clock))
             await asyncio.sleep(0)
 
-        async with server:
+        with closing(server):  # Since Python 3.12, "async with" waits until the accepted connections are closed.
             await receive_heartbeat("bob")
             reader, writer = await accepted.get()
             await reader.read(1)  # The greeting is never answered.
