@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bz2
 from pathlib import Path
+from uuid import UUID
 
 import pytest
 from lxml import etree
@@ -87,3 +88,25 @@ def test_inputs_are_compared_without_the_options_that_pacemaker_lacks(tmp_path: 
 def test_inputs_are_compared_without_migration_announcements(tmp_path: Path) -> None:
     announced = f"{HEALTHY}node n2\nhistory n2 vip monitor 7 migrate_source=n1 migrate_target=n2"
     assert compare(kept(tmp_path, document(announced)), tmp_path, None) == (1, [])
+
+
+@needs_peer
+def test_migration_that_was_undone_within_one_second_is_not_a_difference(tmp_path: Path) -> None:
+    meta = '<meta_attributes id="m"><nvpair id="m-a" name="allow-migrate" value="true"/></meta_attributes>'
+    root = etree.fromstring(
+        document(f"""
+option stonith-enabled=false
+node n1
+node n2
+xml resources <primitive id="vm" class="ocf" provider="heartbeat" type="Dummy">{meta}</primitive>
+xml constraints <rsc_location id="move" rsc="vm" node="n2" score="INFINITY"/>
+history n1 vm migrate_to 0 migrate_source=n1 migrate_target=n2 id=vm_migrate_to_0 on_node=n1
+history n1 vm start 0 on_node=n1
+history n2 vm stop 0 on_node=n2
+""")
+    )
+    assert root.xpath("//lrm_rsc_op/@operation") == ["migrate_to", "start", "stop"]
+    for entry in root.iter("lrm_rsc_op"):
+        key = f"1:{10 if entry.get('operation') == 'migrate_to' else 11}:0:{UUID(int=1)}"
+        entry.attrib.update({"last-rc-change": "1000", "transition-key": key, "transition-magic": f"0:0;{key}"})
+    assert compare(kept(tmp_path, etree.tostring(root)), tmp_path, None) == (1, [])

@@ -98,13 +98,36 @@ def _without_migration_markers(document: bytes) -> bytes:
     return etree.tostring(root)
 
 
+def _without_clock_ties(document: bytes) -> bytes:
+    """Add a second to the target's stop if a later transition ran it in the same second as the `migrate_to`.
+
+    Pacemaker orders the two by their timestamps. It takes a tie for an unfinished migration, and later runs
+    `migrate_from` without a new `migrate_to`.
+    """
+    root = etree.fromstring(document)
+    for departure in root.xpath("//lrm_rsc_op[@operation = 'migrate_to'][@transition-key != '']"):
+        for stop in root.xpath(
+            "status/node_state[@uname = $target]//lrm_resource[@id = $resource]"
+            "/lrm_rsc_op[@operation = 'stop'][@transition-key != ''][@last-rc-change = $time]",
+            target=departure.get("migrate_target", ""),
+            resource=departure.getparent().get("id"),
+            time=departure.get("last-rc-change", ""),
+        ):
+            (_, first, _, first_dc), (_, second, _, second_dc) = (
+                entry.get("transition-key").split(":") for entry in (departure, stop)
+            )
+            if first_dc == second_dc and int(second) > int(first):
+                stop.set("last-rc-change", str(int(stop.get("last-rc-change")) + 1))
+    return etree.tostring(root)
+
+
 def compare(inputs: KeptInputs, scratch: Path, most: int | None) -> tuple[int, list[str]]:
     """Run both schedulers on up to `most` inputs (all if None). Return the number compared and the differences."""
     compared = 0
     found: list[str] = []
     for test, document in inputs.documents()[:most]:
         try:
-            parts, peer, ours = disagreement(_without_migration_markers(document), scratch)
+            parts, peer, ours = disagreement(_without_clock_ties(_without_migration_markers(document)), scratch)
         except Refused as error:
             found.append(f"{test}: refused: {error}")
             continue
