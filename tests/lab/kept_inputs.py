@@ -14,6 +14,7 @@ from typing import Protocol
 
 from lxml import etree
 
+from crmd.recorded.transition_actions import TransitionKey
 from tests.differential.decisions import Refused
 from tests.differential.search import describe, disagreement
 
@@ -105,18 +106,16 @@ def _without_clock_ties(document: bytes) -> bytes:
     `migrate_from` without a new `migrate_to`.
     """
     root = etree.fromstring(document)
-    for departure in root.xpath("//lrm_rsc_op[@operation = 'migrate_to'][@transition-key != '']"):
+    for departure in root.xpath("//lrm_rsc_op[@operation = 'migrate_to']"):
         for stop in root.xpath(
             "status/node_state[@uname = $target]//lrm_resource[@id = $resource]"
-            "/lrm_rsc_op[@operation = 'stop'][@transition-key != ''][@last-rc-change = $time]",
+            "/lrm_rsc_op[@operation = 'stop'][@last-rc-change = $time]",
             target=departure.get("migrate_target", ""),
             resource=departure.getparent().get("id"),
             time=departure.get("last-rc-change", ""),
         ):
-            (_, first, _, first_dc), (_, second, _, second_dc) = (
-                entry.get("transition-key").split(":") for entry in (departure, stop)
-            )
-            if first_dc == second_dc and int(second) > int(first):
+            first, second = (TransitionKey.parse(entry.get("transition-key", "")) for entry in (departure, stop))
+            if first and second and first.uuid == second.uuid and second.transition > first.transition:
                 stop.set("last-rc-change", str(int(stop.get("last-rc-change")) + 1))
     return etree.tostring(root)
 
