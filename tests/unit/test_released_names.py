@@ -17,7 +17,6 @@ CONTRACTS = {
     "42f28545": "docs/design/contracts.md",
     "aa54cb90": "docs/design/contracts.md",
     "6b56b6b0": "docs/design/contracts.md",
-    "d3a4c860": "docs/design/contracts.md",
 }
 OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")

@@ -16,7 +16,6 @@ RELEASES = {
     "c": ("aa54cb90", "0.1"),
     "d": ("6b56b6b0", "1.0"),
     "e": ("4691e146", "1.0"),
-    "f": ("d3a4c860", "1.0"),
 }
 """The commit and compatibility level of each release, by its letter in the transcripts."""
 MAIN_LEVELS = ("0.1", "1.0")
