@@ -18,6 +18,7 @@ from ipc.files.node_directories import RUN_VARIABLE, NodeDirectories
 from lab import console
 from lab.namespaces.node import COMMANDS, LabError
 from lab.outage import Recording
+from lab.process_table import own_processes
 
 NODES = ("node1.example.com", "node2.example.com")
 ADDRESSES = ("127.0.0.11", "127.0.0.12")
@@ -111,17 +112,9 @@ class LoopbackCluster:
         """Yield the ids of other processes whose environment or command line refers to the node's directories."""
         variable = f"{RUN_VARIABLE}={self.directories(node).run}".encode()
         base = f"{self.directory / node}/".encode()
-        for entry in Path("/proc").iterdir():
-            if not entry.name.isdigit() or int(entry.name) == os.getpid():
-                continue
-            try:
-                if entry.stat().st_uid != os.geteuid():
-                    continue
-                environment, command = (entry / "environ").read_bytes(), (entry / "cmdline").read_bytes()
-            except OSError:
-                continue  # The process has exited.
+        for pid, environment, command in own_processes():
             if variable in environment.split(b"\0") or base in command:
-                yield int(entry.name)
+                yield pid
 
     def directories(self, node: str) -> NodeDirectories:
         """Return the directories through which the client API reaches a node."""

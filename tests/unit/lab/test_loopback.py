@@ -1,0 +1,80 @@
+"""Test that a loopback node's processes are found in every state in which they can still write files."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from lab.loopback import LoopbackCluster
+
+NODE = "node1"
+SCANS = 100
+LONE_THREAD = """
+import ctypes, threading, time
+threading.Thread(target=time.sleep, args=(60,)).start()
+ctypes.CDLL(None).pthread_exit(None)
+"""
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    return LoopbackCluster(tmp_path, {NODE: "127.0.0.11"})
+
+
+@pytest.fixture
+def spawn(cluster):
+    started = []
+
+    def start(*argv, environment=None):
+        environment = cluster.environment(NODE) if environment is None else environment
+        started.append(subprocess.Popen(argv, env=environment, stdin=subprocess.PIPE, start_new_session=True))
+        return started[-1]
+
+    yield start
+    for process in started:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.stdin.close()
+        process.wait()
+
+
+def test_process_is_killed_after_its_main_thread_has_exited(cluster, spawn):
+    process = spawn(sys.executable, "-c", LONE_THREAD)
+    deadline = time.monotonic() + 30
+    while "State:\tZ" not in Path(f"/proc/{process.pid}/status").read_text():
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+    cluster.kill(NODE)
+    assert process.wait(timeout=10) == -signal.SIGKILL
+
+
+@pytest.mark.slow
+def test_process_is_found_while_it_executes_another_program(cluster, spawn, tmp_path):
+    (tmp_path / "again").write_text('exec sh "$0"')
+    spawn("sh", str(tmp_path / "again"))
+    assert sum(any(cluster.processes(NODE)) for _ in range(SCANS)) == SCANS
+
+
+def test_process_is_found_if_it_daemonizes_during_the_scan(cluster, spawn, monkeypatch):
+    parent, listdir = spawn("sh", "-c", "read line; sleep 60 &"), os.listdir
+
+    def list_then_daemonize(path):
+        names = listdir(path)
+        if parent.returncode is None:
+            parent.communicate(b"\n", timeout=30)
+        return names
+
+    monkeypatch.setattr(os, "listdir", list_then_daemonize)
+    assert any(cluster.processes(NODE))
+    assert parent.returncode == 0
+
+
+def test_unrelated_process_without_an_environment_is_ignored(cluster, spawn):
+    process = spawn("/bin/sleep", "60", environment={})
+    cluster.kill(NODE)
+    assert process.poll() is None
