@@ -15,7 +15,12 @@ RELEASED = "729425fa3c2e7d5a4962224b06687727aa30ea0c"
 """The commit that was released first."""
 EARLY_RELEASES = (RELEASED, "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd")
 """The releases without remote nodes, private attributes and IPv6 links."""
-RELEASES = (*EARLY_RELEASES, "aa54cb9076def7bda0c2acdc9e5300233c6e404b", "6b56b6b01a830774c5da50d25297422980407d9b")
+RELEASES = (
+    *EARLY_RELEASES,
+    "aa54cb9076def7bda0c2acdc9e5300233c6e404b",
+    "6b56b6b01a830774c5da50d25297422980407d9b",
+    "e4d20ff0675a77214e7f82062e2ad5b773d2a189",
+)
 """All released commits, oldest first."""
 _STARTER = "#!{python} -I\nimport sys\nfrom {module} import {function}\nsys.exit({function}())\n"
 

@@ -17,6 +17,7 @@ CONTRACTS = {
     "42f28545": "docs/design/contracts.md",
     "aa54cb90": "docs/design/contracts.md",
     "6b56b6b0": "docs/design/contracts.md",
+    "e4d20ff0": "docs/design/contracts.md",
 }
 OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")

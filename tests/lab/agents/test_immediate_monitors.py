@@ -159,7 +159,7 @@ def test_remote_node_opt_out_and_executor_restart():
 @pytest.mark.parametrize("old", [("node1", "node2"), ("db7",)], ids="+".join)
 def test_released_nodes_monitor_at_the_interval(old, tmp_path):
     try:
-        commands = released.make(tmp_path, released.RELEASES[-1])
+        commands = released.make(tmp_path, released.RELEASES[3])
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     with Lab.create(["node1", "node2"]) as lab, closing((site := Site(lab)).cluster):

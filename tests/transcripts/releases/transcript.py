@@ -16,6 +16,7 @@ RELEASES = {
     "c": ("aa54cb90", "0.1"),
     "d": ("6b56b6b0", "1.0"),
     "e": ("4691e146", "1.0"),
+    "f": ("e4d20ff0", "1.0"),
 }
 """The commit and compatibility level of each release, by its letter in the transcripts."""
 MAIN_LEVELS = ("0.1", "1.0")
