@@ -120,6 +120,7 @@ def test_nodes_exit_when_the_demo_is_killed(place: Path) -> None:
 
 
 @pytest.mark.long(seconds=25, watches=("lab/loopback.py", "lab/console.py", "console/web/peer_console_client.py"))
+@pytest.mark.skipif(not shutil.which("curl"), reason="needs curl")
 def test_loopback_console_shows_the_history_of_both_nodes(tmp_path: Path) -> None:
     stage = LoopbackDemo(ROOT / "examples/web-ha")
     try:
