@@ -74,7 +74,7 @@ def test_process_is_found_if_it_daemonizes_during_the_scan(cluster, spawn, monke
     assert parent.returncode == 0
 
 
-def test_unrelated_process_without_an_environment_is_ignored(cluster, spawn):
-    process = spawn("/bin/sleep", "60", environment={})
-    cluster.kill(NODE)
-    assert process.poll() is None
+def test_process_without_an_environment_is_matched_by_its_command_line(cluster, spawn):
+    spawn("/bin/sh", "-c", "read line", "unrelated", environment={})
+    related = spawn("/bin/sh", "-c", "read line", str(cluster.directories(NODE).run), environment={})
+    assert list(cluster.processes(NODE)) == [related.pid]
