@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
 from cib.document import Document
 from cib.values.parameter_digests import FEATURE_SET
 
@@ -14,7 +15,6 @@ _EMPTY = (
 )
 _AUTOMATIC_ELEMENTS = ("cluster_property_set", "node", "meta_attributes")
 _AUTOMATIC_PROPERTIES = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-node-id", "cluster-name")
-_INITIAL_DEFAULT = ("resource-stickiness", "1")
 
 
 def empty_document() -> Document:
@@ -28,7 +28,8 @@ def is_unconfigured(document: Document) -> bool:
     This is the case on a new node that briefly ran alone, as its own DC, before it joined the cluster.
     """
     return all(
-        each.get("name") in _AUTOMATIC_PROPERTIES or (each.get("name"), each.get("value")) == _INITIAL_DEFAULT
+        each.get("name") in _AUTOMATIC_PROPERTIES
+        or (each.get("name"), each.get("value")) in INITIAL_RESOURCE_DEFAULTS.items()
         if each.tag == "nvpair"
         else each.tag in _AUTOMATIC_ELEMENTS
         for each in document.root.iterfind("configuration/*//*")

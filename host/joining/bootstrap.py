@@ -6,6 +6,7 @@ import os
 import time
 from collections.abc import Sequence
 
+from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
 from heartbeat.messages import Engine
 from host.corosync import service_control
 from host.joining import corosync_join, initial_config, node_service_control
@@ -92,11 +93,9 @@ def node_files(ha_cf: str, key: bytes) -> list[File]:
 
 
 def add_initial_settings(copy: WorkingCopy, name: str) -> None:
-    """Add the default settings of a new cluster to its configuration.
-
-    Like crmsh and pcs, set a default resource stickiness, so that resources are not moved merely to balance load.
-    """
-    lines = f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
+    """Add the name and the resource defaults of a new cluster to its configuration."""
+    defaults = " ".join(map("=".join, INITIAL_RESOURCE_DEFAULTS.items()))
+    lines = f'property cluster-name="{name}"', f"rsc_defaults {defaults}"
     load_objects(copy, [parse_line(line) for line in lines], "update")
 
 
