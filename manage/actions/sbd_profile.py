@@ -19,7 +19,7 @@ _PROFILE_BY_AGENT = {
     "fence_aws": "amazon-web-services",
     "fence_gce": "google-cloud-platform",
 }
-_WATCHDOG_S = {"default": 12, _AZURE: 60}
+_WATCHDOG_S = {"default": 15, _AZURE: 60}
 _KEYS = {"sbd.watchdog_timeout": "watchdog", "sbd.msgwait": "msgwait"}
 
 

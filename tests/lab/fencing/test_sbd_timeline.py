@@ -24,12 +24,12 @@ def pair() -> Iterator[SbdPair]:
 def test_crash_causes_no_reset_and_a_partition_causes_one(pair: SbdPair) -> None:
     crashed = pair.starts()[-1].node
     (survivor,) = set(NODES) - {crashed}
-    assert pair.estimate_s(crashed) >= 8 + 5 + 24
+    assert pair.estimate_s(crashed) >= 8 + 5 + 30
     pair.crash(crashed)
     pair.settle()
     assert (pair.resets, pair.starts()[-1].node) == ([], survivor)
 
-    pair.flush_s = 11  # The loser outlives its race delay, almost until its watchdog would expire.
+    pair.flush_s = 14  # The loser outlives its race delay, almost until its watchdog would expire.
     pair.boot_s = None
     pair.lab.cut(*NODES)
     log = pair.nodes[survivor].file("/var/log/ha-log")

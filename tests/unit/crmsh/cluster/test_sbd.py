@@ -421,7 +421,7 @@ def test_manual_setup_gets_no_delays(root: Path) -> None:
 
 
 def test_initial_timeouts_come_from_the_platforms_profile(tmp_path: Path) -> None:
-    assert initial_timeouts(tmp_path).items() >= {("watchdog", 12), ("msgwait", 24)}
+    assert initial_timeouts(tmp_path).items() >= {("watchdog", 15), ("msgwait", 30)}
     profiles, vendor = tmp_path / "etc/crm/profiles.yml", tmp_path / "sys/class/dmi/id/sys_vendor"
     for path in (profiles, vendor):
         path.parent.mkdir(parents=True)
