@@ -84,6 +84,8 @@ INTERNAL_ERROR = 70
 
 
 STALLS_MAX = 16
+TICK_MS_MAX = 500
+"""The longest interval between checks for a pause. A pause is overestimated by up to this time."""
 PAUSE_WARNING_INTERVAL_MS = 600_000
 """Within this time after a pause warning, only a longer pause is reported."""
 
@@ -418,10 +420,11 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             self._control.to_controller(LongPause(text))
 
     def _tick(self) -> None:
-        """Run the periodic checks. They run four times per deadtime, so a longer gap proves that the process paused."""
+        """Run the periodic checks. They run at least four times per deadtime, so a longer gap proves a pause."""
         self._notice_pause()
         self._check_links(self._alive_at)
-        self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._lost_after_ms / 4000, self._tick)
+        interval_ms = min(TICK_MS_MAX, self._lost_after_ms / 4)
+        self._timers["shell.tick"] = asyncio.get_running_loop().call_later(interval_ms / 1000, self._tick)
 
     def _update_crash_announcer_if_due(self) -> None:
         """Send fresh crash notices to the helper process that transmits them if this daemon dies.
