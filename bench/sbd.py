@@ -18,7 +18,7 @@ import msgspec
 
 from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
 from heartbeat.config.cluster_stack import ENGINES
-from host.joining.initial_config import DEADTIME_S
+from heartbeat.config.initial_timeouts import PATIENT
 from lab.namespaces.node import COMMANDS, LabError
 from lab.namespaces.sbd_pair import SbdPair, sbd_pair, unavailable
 
@@ -39,7 +39,7 @@ def main() -> int:
     parser.add_argument("directory", type=Path, nargs="?")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--engine", choices=ENGINES, default="heartbeat")
-    parser.add_argument("--deadtime", type=int, default=DEADTIME_S)
+    parser.add_argument("--deadtime", type=int, default=PATIENT.deadtime_ms // 1000)
     parser.add_argument("--boot", type=boot_time, nargs="+", default=[0, 15, None])
     options = parser.parse_args()
     if options.directory and not (options.directory / "heartbeat").is_file():

@@ -128,7 +128,7 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         "keepalive",
         "1s",
         "Sets the interval between heartbeats. It must be at least 10ms and shorter than deadtime. One sixth of "
-        f"deadtime is a suitable value. {_SAME}",
+        f"deadtime or less is suitable. {_SAME}",
         init="500ms",
     ),
     _entry(
@@ -139,7 +139,7 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         "from a silent link to another link. A value that is not between keepalive and deadtime is replaced by the "
         "default. If half of deadtime does not exceed keepalive, the default is midway between keepalive and "
         "deadtime.",
-        init="1500ms",
+        init="6s",
     ),
     _entry(
         _TIMEOUTS,
@@ -150,16 +150,17 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         "fenced. Use at least three times keepalive. 'crm cluster timing' measures the delays in your cluster and "
         f"recommends a value. {_SAME} Without fencing, a node with a longer deadtime keeps running its resources "
         "while the other nodes start them.",
-        init="3s",
+        init="12s",
     ),
     _entry(
         _TIMEOUTS,
         "initdead",
         "twice deadtime",
-        "Sets how long a starting node waits for the other nodes before it continues without them. Allow for the "
+        "Sets how long a starting node waits for the other nodes before it continues without them. A partition "
+        "with quorum then fences the missing nodes. Allow for the differences in boot time, and for the "
         "time that the network needs to come up after a boot. The value must be at least deadtime. With 'engine "
         f"corosync', the default is 60s. {_SAME}",
-        init="30s",
+        init="150s",
     ),
     _entry(
         _TIMEOUTS,

@@ -22,6 +22,11 @@ class InitialTimeouts(Struct, frozen=True, kw_only=True):
         """The silence after which the native stack logs a late heartbeat."""
         return self.deadtime_ms // 2
 
+    @property
+    def native_initdead_ms(self) -> int:
+        """`initdead_ms`, extended if necessary to twice the native stack's deadtime."""
+        return max(self.initdead_ms, 2 * self.deadtime_ms)
+
     def with_deadtime(self, seconds: int) -> InitialTimeouts:
         """Return these timeouts with another deadtime and token timeout. 0 changes nothing."""
         if not seconds:

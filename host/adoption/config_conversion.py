@@ -18,11 +18,12 @@ from cib.requests import Request
 from cib.typed_views.status_view import transient_attributes
 from cib.values.attribute_names import UTILIZATION
 from cib.values.other_manager_attribute import OTHER_MANAGER, to_text
+from heartbeat.config.initial_timeouts import FAST, PATIENT, InitialTimeouts
 from heartbeat.ip_addresses import is_ipv6, is_loopback, parsed, zone_of
 from host.adoption import pacemaker_maintenance
 from host.adoption.corosync_conf import Corosync
 from host.joining.host_facts import addresses_of
-from host.joining.initial_config import DEADTIME_S, authkeys, ha_cf
+from host.joining.initial_config import authkeys, ha_cf
 from host.joining.messages import Interface
 from ipc import exit_codes
 from manage.common.tool_error import Failure
@@ -80,13 +81,6 @@ def our_authkeys(key: bytes, cluster_name: str) -> str:
     return authkeys(HKDF(algorithm=SHA256(), length=_KEY_BYTES, salt=None, info=info).derive(key))
 
 
-def ha_cf_on_corosync() -> str:
-    """Return the ha.cf for a node that continues to use Corosync."""
-    return (
-        "# Written by 'crm cluster adopt'. Nodes, links and times are in corosync.conf.\nengine corosync\ninitdead 30\n"
-    )
-
-
 def our_ha_cf(
     corosync: Corosync,
     names: dict[str, str],
@@ -99,18 +93,19 @@ def our_ha_cf(
     `names` maps node IDs to names, and `here` is the local node's name. `resolve` resolves a host name or address, with
     IPv4 addresses first.
     """
-    lines = ha_cf(here, (), deadtime_s=deadtime_s(corosync), writer="crm cluster adopt").splitlines()
+    lines = ha_cf(here, (), timeouts=native_timeouts(corosync, PATIENT), writer="crm cluster adopt").splitlines()
     lines.remove(f"node {here}")
     return "\n".join([*lines, *link_and_node_lines(corosync, names, here, interfaces, resolve), ""])
 
 
-def deadtime_s(corosync: Corosync) -> int:
-    """Return the deadtime, in seconds, for a cluster that is converted from Corosync.
+def native_timeouts(corosync: Corosync, least: InitialTimeouts = FAST) -> InitialTimeouts:
+    """Return timeouts with which the native stack tolerates the same stalls as Corosync's token timeout.
 
-    Use the default deadtime or Corosync's token timeout, whichever is longer, because a long token timeout suggests
-    that the network needs it.
+    The deadtime is no shorter than the one in `least`.
     """
-    return max(DEADTIME_S, -(-corosync.token_ms // 1000))
+    if corosync.token_ms >= PATIENT.token_ms:
+        least = PATIENT
+    return least.with_deadtime(-(-max(least.deadtime_ms, corosync.token_ms) // 1000))
 
 
 def link_and_node_lines(

@@ -28,6 +28,7 @@ from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from crmd.remote_access import remote_node_certificates
 from heartbeat.config.cluster_stack import record_engine
+from heartbeat.config.initial_timeouts import FAST
 from heartbeat.corosync.library_bindings import CorosyncError, load_all
 from heartbeat.messages import Status
 from host.adoption import (
@@ -41,7 +42,6 @@ from host.adoption import (
 from host.adoption.config_conversion import (
     FIRST_NODE_OPTION,
     PACEMAKER_OPTIONS,
-    ha_cf_on_corosync,
     options_of,
     our_authkeys,
     our_cib,
@@ -56,6 +56,7 @@ from host.install import system_setup
 from host.joining import node_service_control
 from host.joining.config_file_transfer import AUTHKEYS, FROM_PACEMAKER, HA_CF, JoinFiles
 from host.joining.host_facts import interfaces
+from host.joining.initial_config import ha_cf_on_corosync
 from host.joining.messages import File, Finding
 from host.joining.node_removal import REMOVED
 from ipc import exit_codes
@@ -223,8 +224,10 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
 
 def _files(theirs: PacemakerCluster, here: str) -> list[File]:
     if theirs.keeps_corosync:
+        # The cluster keeps its own token timeout. A long initdead would delay the migration of every node.
+        ha_cf = ha_cf_on_corosync(FAST, writer="crm cluster adopt")
         # The first migrated node may have failed since, and it had the only copy of the new CIB.
-        ha_cf, brings_cib = ha_cf_on_corosync(), not cpg_groups.with_ours(cpg_groups.query_groups())
+        brings_cib = not cpg_groups.with_ours(cpg_groups.query_groups())
     else:
         ha_cf = our_ha_cf(theirs.corosync, theirs.names, here, tuple(interfaces()))
         brings_cib = theirs.first in ("", here)

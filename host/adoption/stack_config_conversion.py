@@ -15,7 +15,7 @@ from heartbeat.config.ha_cf_editing import with_times, without_directives
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import with_token
 from heartbeat.ip_addresses import is_ipv6
-from host.adoption.config_conversion import deadtime_s, link_and_node_lines
+from host.adoption.config_conversion import link_and_node_lines, native_timeouts
 from host.adoption.corosync_conf import Corosync
 from host.corosync import node_list
 from host.joining.messages import Interface
@@ -71,9 +71,9 @@ def ha_cf_for_heartbeat(
     """Return ha.cf with the nodes, links and timeouts from corosync.conf. Raises Failure."""
     waits = {"0": "off", "": "two"}.get(corosync.wait_for_all, "on")
     lines = [f"wait_for_all {waits}", *link_and_node_lines(corosync, {}, here, interfaces)]
-    deadtime = deadtime_s(corosync) * 1000
-    times = {"keepalive": deadtime // 6, "warntime": deadtime // 2, "deadtime": deadtime}
-    return with_times(_with_lines(text, lines), times | {"initdead": max(initdead_ms, 2 * deadtime)})
+    timeouts = native_timeouts(corosync)
+    times = {"keepalive": timeouts.keepalive_ms, "warntime": timeouts.warntime_ms, "deadtime": timeouts.deadtime_ms}
+    return with_times(_with_lines(text, lines), times | {"initdead": max(initdead_ms, 2 * timeouts.deadtime_ms)})
 
 
 def _with_lines(text: str, lines: Sequence[str]) -> str:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
+from heartbeat.config.initial_timeouts import InitialTimeouts
 from heartbeat.messages import Engine
 from host.corosync import service_control
 from host.joining import corosync_join, initial_config, node_service_control
@@ -53,15 +54,15 @@ def start_node(entrance: JoinFiles, files: Sequence[File], engine: Engine) -> No
 
 
 def first_files(
-    links: Sequence[Interface], name: str, engine: Engine, deadtime_s: int = 0, transport: str = "knet"
+    links: Sequence[Interface], name: str, engine: Engine, timeouts: InitialTimeouts, transport: str = "knet"
 ) -> list[File]:
-    """Return the configuration files of a new cluster, with new keys. A `deadtime_s` of 0 selects the default."""
+    """Return the configuration files of a new cluster, with new keys."""
     key = os.urandom(SECRET_BYTES)
     if engine == "corosync":
-        return node_files(initial_config.ha_cf_on_corosync(), key) + corosync_join.first_files(
-            name, links, deadtime_s, transport
+        return node_files(initial_config.ha_cf_on_corosync(timeouts), key) + corosync_join.first_files(
+            name, links, timeouts.token_ms, transport
         )
-    ha_cf = initial_config.ha_cf(local_node_name(), links, deadtime_s=deadtime_s or initial_config.DEADTIME_S)
+    ha_cf = initial_config.ha_cf(local_node_name(), links, timeouts=timeouts)
     return node_files(ha_cf, key)
 
 
@@ -76,9 +77,10 @@ def write_corosync_files(entrance: JoinFiles, files: Sequence[File]) -> list[str
     return entrance.commit()
 
 
-def files_for_existing_conf() -> list[File]:
+def files_for_existing_conf(timeouts: InitialTimeouts) -> list[File]:
     """Return the files of a new cluster that keeps the local corosync.conf and its key. Raises Failure."""
-    return [*node_files(initial_config.ha_cf_on_corosync(), os.urandom(SECRET_BYTES)), *corosync_join.shared_files()]
+    ha_cf = initial_config.ha_cf_on_corosync(timeouts)
+    return [*node_files(ha_cf, os.urandom(SECRET_BYTES)), *corosync_join.shared_files()]
 
 
 def node_files(ha_cf: str, key: bytes) -> list[File]:

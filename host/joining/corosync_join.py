@@ -27,21 +27,17 @@ from manage.common.tool_error import Failure
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
-def first_files(cluster: str, links: Sequence[Interface], token_s: int, transport: str) -> list[File]:
+def first_files(cluster: str, links: Sequence[Interface], token_ms: int, transport: str) -> list[File]:
     """Return the files for a new Corosync cluster: corosync.conf, the key, and the file that records the
     cluster stack.
     """
     conf = node_list.new_conf(cluster, local_node_name(), [link.address for link in links])
-    return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), token_s)
+    return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), token_ms)
 
 
-def new_files(conf: str, key: bytes, token_s: int) -> list[File]:
-    """Return the files to install on a Corosync node, given the contents of corosync.conf and the key.
-
-    `token_s` sets Corosync's token timeout; 0 leaves it unchanged.
-    """
-    if token_s:
-        conf = timeouts.with_token(conf, token_s * 1000)
+def new_files(conf: str, key: bytes, token_ms: int) -> list[File]:
+    """Return the files to install on a Corosync node, given corosync.conf, the key and the token timeout."""
+    conf = timeouts.with_token(conf, token_ms)
     return [
         File("corosync", config_files.CONF.name, encoded(conf), 0o644),
         File("corosync", config_files.KEY.name, key, 0o400),

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from heartbeat.config.initial_timeouts import PATIENT, InitialTimeouts
 from heartbeat.config.links import UDP_PORT_DEFAULT
 from host.joining.messages import Interface
 
-DEADTIME_S = 3
 _TIMES = """\
 keepalive {keepalive}ms
 warntime {warntime}ms
@@ -25,8 +25,8 @@ _WAIT_FOR_ALL = (
 _ON_COROSYNC = """\
 # Nodes, links, timeouts and quorum are configured in /etc/corosync/corosync.conf.
 engine corosync
-# How long to wait for a node on which only Corosync has started.
-initdead 30
+# A starting cluster waits this many seconds for missing nodes.
+initdead {initdead}
 """
 
 
@@ -35,7 +35,7 @@ def ha_cf(
     links: Sequence[Interface],
     port: int = UDP_PORT_DEFAULT,
     *,
-    deadtime_s: int = DEADTIME_S,
+    timeouts: InitialTimeouts = PATIENT,
     writer: str = "crm cluster init",
     all_nodes: Mapping[str, Sequence[str]] | None = None,
 ) -> str:
@@ -47,10 +47,10 @@ def ha_cf(
     nodes = all_nodes or {node: [link.address for link in links]}
     lines = [f"# Written by '{writer}'. Run 'heartbeat check' after editing this file."]
     times = _TIMES.format(
-        keepalive=deadtime_s * 1000 // 6,
-        warntime=deadtime_s * 500,
-        deadtime=deadtime_s,
-        initdead=max(30, 2 * deadtime_s),
+        keepalive=timeouts.keepalive_ms,
+        warntime=timeouts.warntime_ms,
+        deadtime=timeouts.deadtime_ms // 1000,
+        initdead=timeouts.native_initdead_ms // 1000,
     )
     lines += [*times.splitlines(), *(_WAIT_FOR_ALL if all_nodes else _WAIT_FOR_PEER)]
     if port != UDP_PORT_DEFAULT:
@@ -59,9 +59,10 @@ def ha_cf(
     return "\n".join([*lines, "auto_failback on", *(f"node {name}" for name in nodes), ""])
 
 
-def ha_cf_on_corosync() -> str:
+def ha_cf_on_corosync(timeouts: InitialTimeouts = PATIENT, writer: str = "crm cluster init") -> str:
     """Return the ha.cf of a new cluster that uses Corosync."""
-    return f"# Written by 'crm cluster init'. Run 'heartbeat check' after editing this file.\n{_ON_COROSYNC}"
+    settings = _ON_COROSYNC.format(initdead=timeouts.initdead_ms // 1000)
+    return f"# Written by '{writer}'. Run 'heartbeat check' after editing this file.\n{settings}"
 
 
 def authkeys(secret: bytes) -> str:

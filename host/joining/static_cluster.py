@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 from cib.typed_views.empty_cib import empty_document
 from heartbeat.config.corosync_conf import with_value
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
+from heartbeat.config.initial_timeouts import PATIENT, InitialTimeouts
 from heartbeat.ip_addresses import is_ipv6, is_link_local, parsed
 from heartbeat.messages import Engine
 from host.corosync import node_list
@@ -74,20 +75,29 @@ def local_links(nodes: Nodes, here: str, interfaces: Sequence[Interface]) -> lis
 
 
 def static_files(
-    nodes: Nodes, here: str, links: Sequence[Interface], key: str, *, name: str, engine: Engine, deadtime_s: int
+    nodes: Nodes,
+    here: str,
+    links: Sequence[Interface],
+    key: str,
+    *,
+    name: str,
+    engine: Engine,
+    deadtime_s: int,
+    defaults: InitialTimeouts = PATIENT,
 ) -> list[File]:
     """Generate the configuration files for the node named `here`, in a cluster whose nodes are all listed in advance.
 
-    Every node gets the same files, except for interface names.
+    Every node gets the same files, except for interface names. `deadtime_s` overrides `defaults` unless it is 0.
     """
     # Machines with different versions must derive the same keys, so this derivation cannot change.
     description = msgspec.json.encode([name, engine, deadtime_s, nodes])
     keys = HKDF(SHA256(), SECRET_BYTES + node_list.KEY_BYTES, description, b"pacekeeper init").derive(key.encode())
+    timeouts = defaults.with_deadtime(deadtime_s)
     if engine == "corosync":
-        ha_cf = initial_config.ha_cf_on_corosync()
-        more = corosync_join.new_files(_corosync_conf(name, nodes), keys[SECRET_BYTES:], deadtime_s)
+        ha_cf = initial_config.ha_cf_on_corosync(timeouts)
+        more = corosync_join.new_files(_corosync_conf(name, nodes), keys[SECRET_BYTES:], timeouts.token_ms)
     else:
-        ha_cf = initial_config.ha_cf(here, links, deadtime_s=deadtime_s or initial_config.DEADTIME_S, all_nodes=nodes)
+        ha_cf = initial_config.ha_cf(here, links, timeouts=timeouts, all_nodes=nodes)
         more = []
     return [*node_files(ha_cf, keys[:SECRET_BYTES]), *more, File("state", "cib/cib.xml", _initial_cib(name), 0o600)]
 

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from heartbeat.config.corosync_conf import encoded
 from heartbeat.config.corosync_nodes import LINKS_MAX
+from heartbeat.config.initial_timeouts import InitialTimeouts
 from heartbeat.corosync import config_files
 from heartbeat.ip_addresses import is_link_local, on_device
 from heartbeat.messages import Engine
@@ -54,11 +55,17 @@ class NewCluster(Struct, frozen=True, kw_only=True):
     engine: Engine
     links: Sequence[Interface]
     transport: str
+    default_timeouts: InitialTimeouts
     deadtime_s: int
-    """0 selects the default."""
+    """Overrides `default_timeouts` unless it is 0."""
     nodes: Nodes
     """The addresses of all nodes, if each node creates its own files from `key` instead of joining."""
     key: str
+
+    @property
+    def timeouts(self) -> InitialTimeouts:
+        """The timeouts to write."""
+        return self.default_timeouts.with_deadtime(self.deadtime_s)
 
     @property
     def address(self) -> str:
@@ -159,10 +166,17 @@ def create(
         stage.check()
     if nodes:
         files = static_files(
-            nodes, here, cluster.links, cluster.key, name=name, engine=engine, deadtime_s=cluster.deadtime_s
+            nodes,
+            here,
+            cluster.links,
+            cluster.key,
+            name=name,
+            engine=engine,
+            deadtime_s=cluster.deadtime_s,
+            defaults=cluster.default_timeouts,
         )
     else:
-        files = first_files(cluster.links, name, engine, cluster.deadtime_s, cluster.transport)
+        files = first_files(cluster.links, name, engine, cluster.timeouts, cluster.transport)
     result = CreationResult(files, tuple(others))
     if context.dry_run:
         return result
@@ -186,7 +200,7 @@ def create(
 def configure_corosync(context: ProcedureContext, cluster: NewCluster) -> list[File]:
     """Write and return corosync.conf and its key without starting the cluster, so that the file can be edited first."""
     _check_corosync_links(context, cluster.links, cluster.transport)
-    files = corosync_join.first_files(cluster.name, cluster.links, cluster.deadtime_s, cluster.transport)
+    files = corosync_join.first_files(cluster.name, cluster.links, cluster.timeouts.token_ms, cluster.transport)
     if not context.dry_run:
         confirm_corosync_files(context)
         with clean_exit_on_signal():
@@ -214,12 +228,12 @@ def check_corosync_conf() -> str:
     return root.get("totem.cluster_name")
 
 
-def create_from_corosync_conf(context: ProcedureContext, name: str) -> str | None:
+def create_from_corosync_conf(context: ProcedureContext, name: str, timeouts: InitialTimeouts) -> str | None:
     """Create a cluster with the checked corosync.conf. Return this node's address, or None for a dry run."""
     if context.dry_run:
         context.info(f"the cluster '{name}' would be created from {config_files.CONF}")
         return None
-    _start(context, files_for_existing_conf(), name, "corosync", is_alone=True)
+    _start(context, files_for_existing_conf(timeouts), name, "corosync", is_alone=True)
     context.info(f"the cluster '{name}' runs on {local_node_name()}")
     link = MemberAdmission(NodeDirectories.from_environment()).links()[0]
     return on_device(link.address, link.device)

@@ -27,7 +27,7 @@ from heartbeat.corosync.messages import GROUP
 from heartbeat.messages import STACK_NAMES, Engine, Member, Status
 from host.adoption import cluster_stack_switch, cpg_groups, migrated_node_attributes, stack_config_conversion
 from host.adoption.cluster_stack_switch import RingFiles
-from host.adoption.config_conversion import deadtime_s
+from host.adoption.config_conversion import native_timeouts
 from host.backups.creation import stored_document
 from host.corosync.node_list import KEY_BYTES, PORT_DEFAULT
 from host.install.installed_paths import own_program
@@ -206,7 +206,8 @@ def _convert(
                 f"corosync.conf: {name} is not migrated, because the native stack gives each node exactly one vote"
             )
         listed = {node.name or node.addresses[0]: list(node.addresses) for node in corosync.nodes}
-        return NewStack(wanted, listed, {}, config.udpport, str(deadtime_s(corosync))), RingFiles()
+        deadtime_s = native_timeouts(corosync).deadtime_ms // 1000
+        return NewStack(wanted, listed, {}, config.udpport, str(deadtime_s)), RingFiles()
     ids = stack_config_conversion.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
     text = stack_config_conversion.corosync_conf(name, config, ids, addresses)

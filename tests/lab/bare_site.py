@@ -35,7 +35,8 @@ class BareSite:
 
     def form(self) -> None:
         first, *others = self.names
-        self.do(f"crm cluster init -y; crm cluster add --withdraw; crm cluster timing set {DEADTIME_S}", first)
+        self.do("crm cluster init -y --fast-failover", first)
+        self.do(f"crm cluster add --withdraw; crm cluster timing set {DEADTIME_S}", first)
         for name in others:
             self.do(f"{join_line(self.do('crm cluster add', first))} -y", name)
         self.wait_online()

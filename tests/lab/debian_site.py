@@ -24,7 +24,7 @@ from tests.manual import Block
 from tests.run import ROOT
 
 DEADTIME_S = 12
-"""Longer than the default of `crm cluster init`, which assumes dedicated CPUs."""
+"""Long enough for nodes that share the CPUs of a busy host."""
 _LOOK_S = 0.3
 """The polling interval. Each poll runs a command that competes with the nodes for CPU time."""
 _AS_INSTALLED = "rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update"
@@ -141,7 +141,8 @@ class Site:
         for name in self._sharing & {first, *others}:
             shared_install.register_diversions(self[name], keeps_corosync=engine == "corosync")
         init = "pacekeeper crm cluster init -y" + (f" --engine {engine}" if engine else "")
-        if engine == "corosync":  # Corosync's default timeouts are long enough
+        init += " $(pacekeeper crm help cluster init | grep -om1 -e --fast-failover)"  # implied in older releases
+        if engine == "corosync":  # Corosync's own timeouts are long enough
             invitation = self.do(init, first)
         elif first in self._sharing:
             invitation = self.do(f"{init} --deadtime {DEADTIME_S}", first)

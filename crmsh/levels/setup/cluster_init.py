@@ -15,6 +15,8 @@ from crmsh.levels.setup.cluster_init_options import STAGES, InitOptions, for_new
 from crmsh.levels.setup.cluster_join import print_invitation
 from crmsh.levels.setup.setup_options import applied, converted, name_for_setup
 from crmsh.levels.setup.unattended_setup import read_secret_line
+from heartbeat.config.initial_timeouts import PATIENT, TOLERATED_FAULT_MS
+from heartbeat.corosync.timeouts import default_consensus_ms
 from heartbeat.ip_addresses import is_ipv6
 from host.corosync import local_corosync
 from host.joining.host_facts import interfaces
@@ -75,14 +77,16 @@ def _print_files(session: ShellSession, files: Sequence[File]) -> None:
 
 
 def _configure_corosync(session: ShellSession, wishes: InitOptions) -> None:
-    files = creation.configure_corosync(session, _describe_cluster(session, wishes))
+    cluster = _describe_cluster(session, wishes)
+    files = creation.configure_corosync(session, cluster)
+    _explain_timeouts(session, cluster)
     if session.dry_run:
         _print_files(session, files)
 
 
 def _create_from_corosync_conf(session: ShellSession, wishes: InitOptions) -> None:
     name = _cluster_name(session, creation.check_corosync_conf())
-    if address := creation.create_from_corosync_conf(session, name):
+    if address := creation.create_from_corosync_conf(session, name, wishes.default_timeouts):
         _print_hints(session, wishes)
         print_invitation(session, address, wishes.minutes or VALID_MIN)
 
@@ -96,6 +100,7 @@ def _create(session: ShellSession, wishes: InitOptions, options: Parsed, logins:
         OptionalStage(each.name, partial(each.check, *bound), partial(each.set_up, *bound)) for each in wishes.stages
     ]
     result = creation.create(session, cluster, logins, hosts, stages, firewalld=options.has("firewalld"))
+    _explain_timeouts(session, cluster)
     if session.dry_run:
         _print_files(session, result.files)
         if later := [*["firewalld"] * options.has("firewalld"), *result.others, *(stage.name for stage in stages)]:
@@ -114,9 +119,29 @@ def _describe_cluster(session: ShellSession, wishes: InitOptions) -> NewCluster:
         name=_cluster_name(session, wishes.name),
         engine=wishes.engine or "heartbeat",
         transport=wishes.transport,
+        default_timeouts=wishes.default_timeouts,
         deadtime_s=wishes.deadtime_s,
         nodes=nodes,
         key=_read_key(session, wishes.key_file) if nodes else "",
+    )
+
+
+def _explain_timeouts(session: ShellSession, cluster: NewCluster) -> None:
+    """State the trade-off between failover time and the tolerance of brief faults."""
+    timeouts = cluster.timeouts
+    stall_ms = detection_ms = timeouts.deadtime_ms
+    if cluster.engine == "corosync":
+        stall_ms = timeouts.token_ms
+        detection_ms = stall_ms + default_consensus_ms(stall_ms)
+    if timeouts == PATIENT:
+        effect = (
+            f"so that a network outage or stall of {TOLERATED_FAULT_MS // 1000} s is harmless. "
+            "For faster failover with less tolerance (--fast-failover), see"
+        )
+    else:
+        effect = f"and a network outage or stall of {stall_ms // 1000} s can get a healthy node fenced. See"
+    session.info(
+        f"failover begins about {detection_ms / 1000:.0f} s after a node fails, {effect} 'crm help manual timeouts'"
     )
 
 

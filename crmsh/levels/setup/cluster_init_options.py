@@ -23,6 +23,7 @@ from crmsh.levels.setup.unattended_setup import IF_NEEDED
 from crmsh.levels.stack import cluster_qdevice
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.ha_cf_values import whole_number
+from heartbeat.config.initial_timeouts import FAST, PATIENT, InitialTimeouts
 from heartbeat.messages import Engine
 from host.corosync.node_list import TRANSPORTS
 from host.joining.host_facts import interfaces
@@ -95,11 +96,13 @@ STAGES = (
 _STAGE_OPTIONS = tuple(dict.fromkeys(option for stage in STAGES for option in stage.options))
 _NODE = Option("node", ("-N", "--node", "--nodes"), value=REQUIRED)
 _VALID = Option("valid", (VALID,), value=REQUIRED)
+_FAST_FAILOVER = Option("fast_failover", ("--fast-failover",))
 _NETWORK = (INTERFACE, Option("ipv6", ("-I", "--ipv6")), Option("transport", ("-t", "--transport"), value=REQUIRED))
 _STACK = (
     Option("name", ("-n", "--name"), value=REQUIRED),
     Option("engine", ("--engine",), value=REQUIRED),
     Option("deadtime", ("--deadtime",), value=REQUIRED),
+    _FAST_FAILOVER,
     NODE_NAME,
     *_NETWORK,
 )
@@ -115,7 +118,7 @@ _NEW_CLUSTER = (
 OPTIONS = (*COMMON, *_NEW_CLUSTER, *_STAGE_OPTIONS)
 _OPTIONS_BY_STAGE = {
     "corosync": _STACK,
-    "cluster": (_VALID, NODE_NAME),
+    "cluster": (_VALID, NODE_NAME, _FAST_FAILOVER),
     **{stage.name: stage.options for stage in STAGES},
 }
 """The stages `corosync` and `cluster` are the two halves of creating a cluster, so they are not in `STAGES`."""
@@ -130,6 +133,7 @@ class InitOptions(Struct, frozen=True):
     transport: str
     minutes: int
     engine: Engine | None
+    default_timeouts: InitialTimeouts
     deadtime_s: int
     nodes: list[str]
     """`NAME=ADDRESS` for each node of a cluster that is created from `key_file`."""
@@ -192,6 +196,7 @@ def for_new_cluster(options: Parsed) -> InitOptions:
         transport=transport,
         minutes=parse_minutes(options.get("valid")) if options.has("valid") else 0,
         engine=_engine(options, stages),
+        default_timeouts=FAST if options.has("fast_failover") else PATIENT,
         deadtime_s=converted("--deadtime", deadtime, lambda word: whole_number(word, 1, _DEADTIME_S_MAX))
         if deadtime
         else 0,

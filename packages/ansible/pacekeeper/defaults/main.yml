@@ -2,6 +2,7 @@
 pacekeeper_group: pacekeeper
 pacekeeper_engine: heartbeat
 pacekeeper_create: false
+pacekeeper_fast_failover: false
 pacekeeper_init_options: []
 pacekeeper_node_name: ""
 pacekeeper_standby: false

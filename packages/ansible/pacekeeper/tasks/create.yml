@@ -28,6 +28,9 @@
 - name: Start the first node
   vars:
     _pacekeeper_init: [cluster, init, --if-needed, "--name={{ pacekeeper_cluster_name }}", "--engine={{ pacekeeper_engine }}"]
+    _pacekeeper_options: >-
+      {{ _pacekeeper_machine.options + (['--fast-failover'] if pacekeeper_fast_failover | bool else [])
+      + pacekeeper_init_options }}
   pacekeeper_crm:
-    command: "{{ _pacekeeper_init + _pacekeeper_machine.options + pacekeeper_init_options }}"
-    check_command: "{{ ['--dry-run'] + _pacekeeper_init + _pacekeeper_machine.options + pacekeeper_init_options }}"
+    command: "{{ _pacekeeper_init + _pacekeeper_options }}"
+    check_command: "{{ ['--dry-run'] + _pacekeeper_init + _pacekeeper_options }}"

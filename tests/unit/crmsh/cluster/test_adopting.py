@@ -89,7 +89,7 @@ def test_ha_cf_has_every_node_on_every_link():
     result = parse_ha_cf(text.encode(), Path("ha.cf"), "a")
     assert [problem for problem in result.problems if problem.severity == "error"] == []
     assert result.config.nodes == ("a", "b")
-    assert "deadtime 10\n" in text
+    assert "deadtime 12\ninitdead 150\n" in text
     assert {(link.device, link.address) for link in result.config.links if isinstance(link, Ucast)} >= {
         ("eth0", "10.0.0.2"),
         ("eth1", "10.1.0.2"),
