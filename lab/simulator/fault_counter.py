@@ -8,6 +8,7 @@ from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.nodes.process import SimulatedProcess
+from lab.simulator.sbd_disk import DISK
 from lab.simulator.scenario import Fault
 
 
@@ -89,6 +90,8 @@ class FaultCounter:
         found: dict[tuple[str, ...], object] = {
             ("way", one, other): True for one in places for other in places if not network.stream_passes(one, other)
         }
+        to_devices = [*power.paths(*cluster.machines), *((name, DISK) for name in cluster.machines)]
+        found |= {("way", *way): True for way in to_devices if not network.passes(*way)}
         found |= {
             ("weather",): network.weather.loss and network.weather,
             ("device fails",): power.failures_left,

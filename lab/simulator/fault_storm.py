@@ -89,6 +89,7 @@ class StormCluster(SimulatedCluster, Observer):
         else:
             self.world.reached["bursts without a recovery"] += 1
             self.clients.cleanup()
+            self.power.switch_on_all()
         self._strike(self._rng.randint(1, self._storm.burst))
 
     def _serves(self) -> bool:
@@ -116,7 +117,7 @@ class StormCluster(SimulatedCluster, Observer):
         else:
             self.hits.inject(fault)
         if fault.kind in ("slow_fencing", "late_fencing"):
-            self.world.after(DEVICE_MS, lambda: vars(power).update(delay_ms=(100, 1500), report_ms=(0, 200)))
+            self.world.after(DEVICE_MS, power.restore_speed)
 
     def _strike(self, left: int) -> None:
         if self.world.now >= self.scenario.faults_end_ms:

@@ -1,15 +1,26 @@
-"""Simulated fence devices, which may be slow, fail or hang, but never falsely report success.
+"""Simulated fence devices and their agents, which may be slow, fail or hang, but never falsely report success.
 
-A `switch` has one outlet per node. With `supplies`, each node has two power supplies and is off only if both are. A
-`fabric` cuts nodes off from the shared disks. It has no reboot action, and `on` restores access.
+An agent reaches its device over the simulated network. It pauses with its machine, and sends nothing after it has been
+killed. A command that has reached the device takes effect regardless, so two nodes can switch each other off.
+
+- `fence_ipmilan` controls one node's BMC. It reboots the node with separate `off` and `on` commands.
+- `fence_sim` controls a switch with one outlet per node, which cycles the power by itself. With `supplies`, each node
+  has two power supplies and is off only if both are.
+- `fence_fabric` cuts nodes off from the shared disks. It has no reboot action, and `on` restores access.
+- `fence_sbd` writes a message to the SBD disk and waits for msgwait.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Generator, Iterator
+from dataclasses import dataclass
 
+from cib.values.scalars import interval_ms_or
 from lab.simulator.checks.fencing import target_of
 from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
+from lab.simulator.sbd_disk import DISK, SbdDisk
+from lab.simulator.scenario import bmc_of
 from lrmd.messages import Operation
 
 _METADATA = """<?xml version="1.0" ?>
@@ -25,12 +36,45 @@ _METADATA = """<?xml version="1.0" ?>
 </actions>
 </resource-agent>"""
 
+_REBOOTS = _METADATA.format(actions='<action name="on" automatic="0"/><action name="reboot"/>')
 METADATA = {
-    "fence_sim": _METADATA.format(actions='<action name="on" automatic="0"/><action name="reboot"/>'),
+    "fence_sim": _REBOOTS,
+    "fence_ipmilan": _REBOOTS.replace('"outlet"', '"ip"').replace('<action name="list"/>', ""),
+    "fence_sbd": _REBOOTS.replace('"outlet"', '"devices"'),
     "fence_fabric": _METADATA.format(actions='<action name="on" automatic="1"/>'),
 }
 
+SWITCH = "fence-switch"
+"""The network address of the devices that serve all nodes."""
 BOOT_MS = (4000, 15000)
+LOGIN_MS = (100, 500)
+LATENCY_MS = (200, 1000)
+REPORT_MS = (0, 200)
+RETRANSMIT_MS = (2000, 3000, 4000, 5000, 2000, 3000, 1000)
+"""How long `ipmitool -I lanplus -N 2` waits after each unanswered packet, until the agent's 20 s timeout ends it."""
+_EXCHANGE_MS = (5, 50)
+_POWER_WAIT_MS = 2000
+_POLL_MS = 1000
+_POLLS = 20
+_STATUS_OFF = 2
+
+_Steps = Generator[int, None, tuple[int, str]]
+"""An agent's program. It yields the milliseconds to sleep, and returns the exit code and the output."""
+
+
+class _AgentFailed(Exception):
+    """Ends an agent with exit code 1."""
+
+
+@dataclass
+class _Call:
+    """One run of a fence agent against a target."""
+
+    asking: SimulatedMachine
+    operation: Operation
+    target: SimulatedMachine
+    is_down: bool = False
+    """Whether the target has been safely fenced during this run."""
 
 
 class Power:
@@ -38,74 +82,197 @@ class Power:
 
     def __init__(self, cluster: MachineCluster) -> None:
         self._cluster = cluster
+        self.sbd = SbdDisk(cluster)
         self.failures_left = 0
         self.hangs = False
         """Whether failing agents hang instead of exiting."""
-        self.delay_ms = (100, 1500)
-        self.report_ms = (0, 200)
+        self.delay_ms = LOGIN_MS
+        """How long an agent takes to start and to log in."""
+        self.latency_ms = LATENCY_MS
+        """The delay between a command's arrival at the device and its effect."""
+        self.report_ms = REPORT_MS
         """The delay between an action and the agent's reply."""
+        self.interrupted_boots: Counter[str] = Counter()
+        """How often a device has cut each node's power while the node was booting after an earlier fencing."""
         self._off: dict[str, set[str]] = {name: set() for name in (*cluster.scenario.nodes, *cluster.scenario.remotes)}
         """For each node, the devices that have switched its power off."""
+        self._switched_on: dict[str, int] = {}
+        """Each node's boot count when a device last switched it on."""
 
     def has_power(self, node: str) -> bool:
         """Return whether at least one of the node's power supplies is on."""
-        return len(self._off[node]) < max(1, len(self._cluster.scenario.fence_devices))
+        return len(self._off[node]) < (2 if self._cluster.scenario.devices == "supplies" else 1)
 
     def restore(self) -> None:
         """Repair the devices and restore power to nodes that are off. A multi-step fencing in progress continues."""
         self.failures_left = 0
-        self.delay_ms = (100, 500)
-        self.report_ms = (0, 200)
+        self.restore_speed()
         for node, devices in self._off.items():
             if not self.has_power(node):
                 devices.clear()
 
+    def restore_speed(self) -> None:
+        """End the faults that slow the devices down."""
+        self.delay_ms = LOGIN_MS
+        self.latency_ms = LATENCY_MS
+        self.report_ms = REPORT_MS
+
+    def switch_on_all(self) -> None:
+        """Switch on the nodes that a device has left off, as an administrator would."""
+        for node, devices in self._off.items():
+            if not self.has_power(node):
+                devices.clear()
+                self._boot(self._cluster.all_machines[node])
+
+    def paths(self, *nodes: str) -> list[tuple[str, str]]:
+        """Return the network paths from the given nodes to all devices except the SBD disk."""
+        return [(node, address) for node in nodes for address in (SWITCH, *map(bmc_of, self._off))]
+
+    def is_reachable(self, node: str, operation: Operation) -> bool:
+        """Return whether a node can reach the device that an operation names."""
+        return self._cluster.network.passes(node, _address(operation))
+
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
         """Simulate a fence agent on the node `asking`, and call `done(exit_code, output)` when it finishes."""
+
+        def program() -> Generator[int, None, None]:
+            try:
+                result = yield from self._agent(asking, operation)
+            except _AgentFailed as error:
+                result = (1, str(error))
+            done(*result)
+
+        asking.resources.run_program(operation, program())
+
+    # Agents
+
+    def _agent(self, asking: SimulatedMachine, operation: Operation) -> _Steps:
         world = self._cluster.world
         action = operation.action
         if action in ("metadata", "meta-data"):
-            world.after(world.delay(5, 50), lambda: done(0, METADATA[operation.agent.type]))
-        elif action == "monitor":
-            world.after(world.delay(5, 50), lambda: done(0, ""))
-        elif action == "list":
-            names = "".join(f"{name},\n" for name in self._cluster.all_machines)
-            world.after(world.delay(5, 50), lambda: done(0, names))
-        else:
-            target = target_of(operation.parameters)
-            # A node that a fabric cuts off keeps running and later resets itself, which counts as a second loss.
-            cuts_power = action in ("off", "reboot") and self._cluster.scenario.devices != "fabric"
-            if cuts_power and target in self._cluster.all_machines:
-                self._cluster.invariants.fencing.begins(
-                    asking, self._cluster.all_machines[target], goes_on=bool(self._off[target])
-                )
-            world.after(
-                world.delay(*self.delay_ms),
-                lambda: self._perform(asking, operation.parameters["outlet"], action, target, done),
-            )
+            yield world.delay(5, 50)
+            return 0, METADATA[operation.agent.type]
+        if action in ("start", "monitor", "list"):
+            yield from self._contact(asking, operation)
+            return 0, "".join(f"{name},\n" for name in self._cluster.all_machines if action == "list")
+        name = target_of(operation.parameters)
+        target = self._cluster.all_machines.get(name)
+        if target is not None and action != "status":
+            return (yield from self._watched(_Call(asking, operation, target)))
+        yield world.delay(*self.delay_ms)
+        yield from self._contact(asking, operation)
+        if target is None:
+            raise _AgentFailed(f"no outlet {name!r}")
+        is_on = name not in self.sbd.messages if _address(operation) == DISK else self._is_on(target)
+        return 0 if is_on else _STATUS_OFF, ""
 
-    def _perform(
-        self, asking: SimulatedMachine, device: str, action: str, target: str, done: Callable[[int, str], None]
-    ) -> None:
+    def _watched(self, call: _Call) -> _Steps:
+        """Run a power action, and report its beginning and end to the invariant checks."""
+        invariants = self._cluster.invariants
+        # A node that a fabric cuts off keeps running and later resets itself, which counts as a second loss.
+        if call.operation.action != "on" and self._cluster.scenario.devices != "fabric":
+            invariants.fencing.begins(call.asking, call.target, goes_on=bool(self._off[call.target.name]))
+        is_confirmed = False
+        try:
+            yield from self._power_action(call)
+            is_confirmed = call.is_down
+        finally:
+            invariants.fencing.ended(call.asking, call.target, ok=is_confirmed)
+        if is_confirmed:
+            self._cluster.world.reached["fencings"] += 1
+            invariants.resources.down(call.target.name)
+        return 0, ""
+
+    def _power_action(self, call: _Call) -> Iterator[int]:
         world = self._cluster.world
-        if not asking.powered:
-            return
-        machine = self._cluster.all_machines.get(target)
-        if machine is None:
-            done(1, f"no outlet {target!r}")
-        elif action == "status":
-            done(0 if machine.powered else 2, "")
-        elif self.failures_left > 0:
+        operation = call.operation
+        if operation.action != "on" and (delay_ms := interval_ms_or(operation.parameters.get("delay"))):
+            yield delay_ms + 1000  # The fencing library adds a second.
+        yield world.delay(*self.delay_ms)
+        yield from self._contact(call.asking, operation)
+        if self.failures_left > 0:
             self.failures_left -= 1
             world.reached["fencing failures"] += 1
-            world.trace("power", f"{action} {target} fails")
-            self._cluster.invariants.fencing.ended(asking, machine, ok=False)
-            if not self.hangs:
-                done(1, "the switch does not answer")
+            world.trace("power", f"{operation.action} {call.target.name} fails")
+            self._cluster.invariants.fencing.ended(call.asking, call.target, ok=False)
+            hangs = self.hangs
+            while hangs:
+                yield 60_000
+            raise _AgentFailed("the switch does not answer")
+        if operation.agent.type == "fence_ipmilan":
+            yield from self._ipmi(call)
+        elif operation.agent.type == "fence_sbd":
+            yield from self._write_slot(call)
         else:
-            is_down = self._switch(machine, device, action, f"fenced by {asking.name}")
-            world.reached["fencings"] += is_down
-            world.after(world.delay(*self.report_ms), lambda: self._report(asking, machine, done, is_down=is_down))
+            yield self._send(call, operation.action)
+            yield from self._contact(call.asking, operation)
+        yield world.delay(*self.report_ms)
+
+    def _ipmi(self, call: _Call) -> Iterator[int]:
+        """Follow `fence_action` of the fencing library, after its first status query."""
+        if call.operation.action != "on":
+            yield from self._set_and_poll(call, "off")
+            call.is_down = True
+        if call.operation.action != "off":
+            yield from self._set_and_poll(call, "on")
+
+    def _set_and_poll(self, call: _Call, action: str) -> Iterator[int]:
+        wants_on = action == "on"
+        if self._is_on(call.target) == wants_on:
+            return
+        yield from self._contact(call.asking, call.operation)
+        self._send(call, action)
+        yield interval_ms_or(call.operation.parameters.get("power_wait"), _POWER_WAIT_MS)
+        for _ in range(_POLLS):
+            yield from self._contact(call.asking, call.operation)
+            if self._is_on(call.target) == wants_on:
+                return
+            yield _POLL_MS
+        raise _AgentFailed(f"timed out waiting to power {action}")
+
+    def _write_slot(self, call: _Call) -> Iterator[int]:
+        if call.operation.action == "on":
+            self.sbd.messages.pop(call.target.name, None)
+            return
+        self.sbd.messages[call.target.name] = call.asking.name
+        yield self.sbd.msgwait_ms
+        call.is_down = True
+
+    def _contact(self, asking: SimulatedMachine, operation: Operation) -> Iterator[int]:
+        """Sleep until a request reaches the device. Paused disk I/O continues as soon as the disk is back."""
+        yield self._cluster.world.delay(*_EXCHANGE_MS)
+        for wait_ms in (250,) * 120 if _address(operation) == DISK else RETRANSMIT_MS:
+            if self.is_reachable(asking.name, operation):
+                return
+            self._cluster.network.stopped[asking.name, _address(operation)] += 1
+            yield wait_ms
+        raise _AgentFailed("connection timed out")
+
+    # Devices
+
+    def _send(self, call: _Call, action: str) -> int:
+        """Hand a command to the device, and return the time until it takes effect."""
+        world = self._cluster.world
+        device = call.operation.parameters.get("outlet", "")
+        world.trace("power", f"{action} {call.target.name} accepted from {call.asking.name}")
+
+        def take_effect() -> None:
+            call.is_down |= self._switch(call.target, device, action, f"fenced by {call.asking.name}")
+
+        latency_ms = world.rng.randint(*self.latency_ms)
+        world.after(latency_ms, take_effect)
+        return latency_ms
+
+    def _is_on(self, machine: SimulatedMachine) -> bool:
+        return machine.powered or self._is_booting(machine)
+
+    def _is_booting(self, machine: SimulatedMachine) -> bool:
+        return self._switched_on.get(machine.name) == machine.boots
+
+    def _boot(self, machine: SimulatedMachine) -> None:
+        if not machine.powered:
+            self._switched_on[machine.name] = machine.boots
+            self._cluster.boot_later(machine, self._cluster.world.delay(*BOOT_MS))
 
     def _switch(self, machine: SimulatedMachine, device: str, action: str, reason: str) -> bool:
         """Perform a fence action, and return whether the node is now safely fenced."""
@@ -117,16 +284,14 @@ class Power:
         was_cut = action != "on" and not self.has_power(machine.name)
         if was_cut:
             self._cluster.invariants.fencing.performed(machine)
+            self.interrupted_boots[machine.name] += self._is_booting(machine)
+            self._switched_on.pop(machine.name, None)
             machine.power_off(reason)
-        if action != "off" or self._cluster.scenario.devices == "switch":
+        if action != "off" or (device and self._cluster.scenario.devices == "switch"):
             off.discard(device)
-            self._cluster.boot_later(machine, self._cluster.world.delay(*BOOT_MS))
+            self._boot(machine)
         return was_cut
 
-    def _report(
-        self, asking: SimulatedMachine, target: SimulatedMachine, done: Callable[[int, str], None], *, is_down: bool
-    ) -> None:
-        self._cluster.invariants.fencing.ended(asking, target, ok=is_down)
-        if is_down:
-            self._cluster.invariants.resources.down(target.name)
-        done(0, "")
+
+def _address(operation: Operation) -> str:
+    return DISK if operation.agent.type == "fence_sbd" else operation.parameters.get("ip", SWITCH)

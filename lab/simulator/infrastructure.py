@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import permutations
 
 from cib.configuration import cluster_options, remote_nodes
 from cib.document import Document
@@ -24,7 +25,7 @@ from lab.simulator.nodes.remote_links import SimulatedLink
 from lab.simulator.nodes.remote_node import SimulatedRemote
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 from lab.simulator.observer import Observer
-from lab.simulator.scenario import Scenario, configuration
+from lab.simulator.scenario import SBD, Scenario, configuration
 from lab.simulator.tiebreakers import ARBITER, ROUTER, ArbiterMachine, Router
 from lab.simulator.world import World
 from lrmd.messages import Operation
@@ -70,6 +71,11 @@ class Infrastructure:
         """The network name of the cluster's tiebreaker."""
         return ARBITER if self.scenario.third_party == "arbiter" else ROUTER
 
+    def paths(self, *nodes: str) -> list[tuple[str, str]]:
+        """Return the network paths between the given nodes and all machines and the tiebreaker, in both directions."""
+        ways = permutations((*self.all_machines, self.third_party), 2)
+        return [way for way in ways if way[0] in nodes or way[1] in nodes]
+
     def dc(self) -> SimulatedMachine | None:
         """Return the machine of the DC, or of the first DC if several partitions have one."""
         for machine in self.machines.values():
@@ -85,6 +91,11 @@ class Infrastructure:
                 machine.power_on()
 
         self.world.after(delay_ms, boot)
+
+    def booted(self, machine: SimulatedMachine) -> None:
+        """Start sbd on a machine that has booted, if the cluster uses it."""
+        if self.scenario.devices == SBD and machine not in self._guests.values():
+            self.power.sbd.start_daemon(machine)
 
     def heal(self) -> None:
         """Repair all faults of power, network, clocks, disks and agents."""
@@ -166,6 +177,10 @@ class Infrastructure:
     def run_fence_agent(self, node: str, operation: Operation, done: Callable[[int, str], None]) -> None:
         """Pass the request of a node's fence agent to the simulated device."""
         self.power.ask(self.all_machines[node], operation, done)
+
+    def reaches_fence_device(self, node: str, operation: Operation) -> bool:
+        """Return whether a node's fence agent can reach its device now."""
+        return self.power.is_reachable(node, operation)
 
     def begin_migration(self, node: str, operation: Operation) -> Transfer:
         """Begin the live migration that a `migrate_to` operation on `node` requests."""

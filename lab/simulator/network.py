@@ -69,6 +69,13 @@ class Network:
                 delay = self._world.delay(*BREAK_AFTER_MS)
                 self._world.after(delay, functools.partial(self._break_if_cut, stream))
 
+    def cut_for(self, ways: Iterable[tuple[str, str]], duration_ms: int) -> None:
+        """Cut the given (sender, receiver) paths, and restore them after a time."""
+        ways = list(ways)
+        for way in ways:
+            self.cut(*way)
+        self._world.after(duration_ms, lambda: self.restore_paths(ways))
+
     def slow(self, sender: str, delay_ms: int) -> None:
         """Add a delay to a sender's streams, but not to its datagrams."""
         self._slow[sender] = delay_ms

@@ -135,6 +135,7 @@ def _settle(cluster: SimulatedCluster) -> None:
             return
         if reason and world.now >= next_cleanup:
             next_cleanup = world.now + CLEANUP_EVERY_MS
+            cluster.power.switch_on_all()  # A node that went down amid a reboot has left its target off.
             cluster.clients.end_standby()
             if cluster.scenario.habits:
                 cluster.clients.put_at("1")

@@ -169,6 +169,8 @@ MISBEHAVIOURS = (
 MISBEHAVIOURS_PER_SEED = 6
 DEVICES = ("switch", "supplies", "fabric")
 WATCHDOGS = "watchdogs"
+IPMI = "ipmi"
+SBD = "sbd"
 
 TWO_NODE_FAULTS = (
     ("isolate", 5),
@@ -243,7 +245,7 @@ class Scenario:
     maintenance: bool = False
     """Whether the run includes a software update in maintenance mode."""
     devices: str = DEVICES[0]
-    """The fencing method: one of `DEVICES`, or `WATCHDOGS`."""
+    """The fencing method: one of `DEVICES`, `IPMI`, `SBD` or `WATCHDOGS`."""
     habits: bool = False
     routines: bool = False
     third_party: Literal["", "arbiter", "ping"] = ""
@@ -278,6 +280,8 @@ class Scenario:
         has_remote_node = self.features is not None and REMOTES[0] in self.remotes
         if not self.fencing or (self.devices == WATCHDOGS and not has_remote_node):
             return ()
+        if self.devices == IPMI:
+            return tuple(bmc_of(name) for name in (*self.nodes, *self.remotes) if name != GUEST)
         return tuple(f"{FENCE_DEVICE}-{each}" for each in "ab") if self.devices == "supplies" else (FENCE_DEVICE,)
 
     def has_watchdog(self, _node: str) -> bool:
@@ -288,6 +292,11 @@ class Scenario:
     def primitives(self) -> tuple[str, ...]:
         """The ids of all resources but the fence devices."""
         return (*self.services, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()))
+
+
+def bmc_of(node: str) -> str:
+    """Return the network address of a node's BMC, which is also the ID of its fence device."""
+    return f"bmc-{node}"
 
 
 def make(seed: int) -> Scenario:
@@ -546,18 +555,21 @@ def launcher(*, live: bool) -> str:
 def _device(name: str, scenario: Scenario) -> str:
     members = () if scenario.devices == WATCHDOGS else scenario.nodes
     hosts = " ".join((*members, *(each for each in scenario.remotes if each != GUEST)))
-    kind = "fence_fabric" if scenario.devices == "fabric" else "fence_sim"
+    if scenario.devices == IPMI:
+        hosts = next(each for each in hosts.split() if bmc_of(each) == name)
+    agents = {"fabric": ("fence_fabric", "outlet"), IPMI: ("fence_ipmilan", "ip"), SBD: ("fence_sbd", "devices")}
+    kind, address = agents.get(scenario.devices, ("fence_sim", "outlet"))
     return (
         f'<primitive id="{name}" class="stonith" type="{kind}"><instance_attributes id="{name}-ia">'
         f'<nvpair id="{name}-list" name="pcmk_host_list" value="{hosts}"/>'
-        f'<nvpair id="{name}-outlet" name="outlet" value="{name}"/>'
+        f'<nvpair id="{name}-{address}" name="{address}" value="{name}"/>'
         "</instance_attributes></primitive>"
     )
 
 
 def _topology(scenario: Scenario) -> str:
     """Return fencing levels for dual power supplies. Targets are in upper case to test case-insensitive matching."""
-    if len(scenario.fence_devices) < 2:
+    if scenario.devices != "supplies" or not scenario.fencing:
         return ""
     devices = ",".join(scenario.fence_devices)
     levels = (

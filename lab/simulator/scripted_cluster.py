@@ -17,6 +17,7 @@ from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import ClusterSettings, Member, PeerState, Quorum, Transmit, View
 from ipc.log.record import Note
 from ipc.supervision import ViewState
+from lab.simulator.checks.fencing import target_of
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.delays import steady
 from lab.simulator.disk import SimulatedRunDirectory
@@ -430,23 +431,48 @@ class _ScriptedPower(Power):
         self._stage = stage
 
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
-        self.delay_ms = (self._stage.fence_ms, self._stage.fence_ms)
-        if operation.action in ("off", "reboot"):
-            target = operation.parameters.get("port", operation.parameters.get("nodename", ""))
-            self._stage.log(f"{asking.name} fence agent {operation.action} {target}")
-        super().ask(asking, operation, done)
+        stage = self._stage
+        action = operation.action
+        if action not in ("off", "reboot", "on", "status"):
+            super().ask(asking, operation, done)
+            return
+        target = target_of(operation.parameters)
+        if action in ("off", "reboot"):
+            stage.log(f"{asking.name} fence agent {action} {target}")
+            if target in stage.all_machines:
+                stage.invariants.fencing.begins(asking, stage.all_machines[target])
+        stage.at(stage.fence_ms, lambda: self._perform(asking, operation, target, done))
 
     def _perform(
-        self, asking: SimulatedMachine, device: str, action: str, target: str, done: Callable[[int, str], None]
+        self, asking: SimulatedMachine, operation: Operation, target: str, done: Callable[[int, str], None]
     ) -> None:
-        self.report_ms = (self._stage.fence_report_ms, self._stage.fence_report_ms)
+        stage = self._stage
+        action = operation.action
+        machine = stage.all_machines.get(target)
         if action in ("off", "reboot"):
-            self._stage.fence_log.append((self._stage.now, target))
-            self.failures_left = 0 if self._stage.fence_ok else 1
-        if target not in self._stage.all_machines and self._stage.fence_ok:
-            done(0, "")  # A configured node that is not simulated is treated as off.
+            stage.fence_log.append((stage.now, target))
+        if not asking.powered:
+            return
+        if machine is None:  # A configured node that is not simulated is treated as off.
+            done(*((0, "") if stage.fence_ok else (1, f"no outlet {target!r}")))
+        elif action == "status":
+            done(0 if machine.powered else 2, "")
+        elif action != "on" and not stage.fence_ok:
+            stage.invariants.fencing.ended(asking, machine, ok=False)
+            if not self.hangs:
+                done(1, "the switch does not answer")
         else:
-            super()._perform(asking, device, action, target, done)
+            is_down = self._switch(machine, operation.parameters.get("outlet", ""), action, "")
+            stage.world.reached["fencings"] += is_down
+            stage.at(stage.fence_report_ms, lambda: self._report(asking, machine, done, is_down=is_down))
+
+    def _report(
+        self, asking: SimulatedMachine, target: SimulatedMachine, done: Callable[[int, str], None], *, is_down: bool
+    ) -> None:
+        self._stage.invariants.fencing.ended(asking, target, ok=is_down)
+        if is_down:
+            self._stage.invariants.resources.down(target.name)
+        done(0, "")
 
     def _switch(self, machine: SimulatedMachine, device: str, action: str, _reason: str) -> bool:
         if action == "on":

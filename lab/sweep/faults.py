@@ -96,7 +96,7 @@ def hang(case: Case, machine: SimulatedMachine) -> bool:
         return False
     power = case.site.cluster.power
     if not power.failures_left:
-        power.delay_ms = (SLOW_MS, SLOW_MS)
+        power.latency_ms = (SLOW_MS, SLOW_MS)
     machine.pause()
     _lose(case, machine, waits=True)
     return True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from lab.simulator.scenario import COROSYNC_FAULTS, GUEST, HARMLESS, KINDS, REMOTES, TWO_NODE_FAULTS, Scenario
+from lab.simulator.scenario import COROSYNC_FAULTS, GUEST, HARMLESS, KINDS, REMOTES, SBD, TWO_NODE_FAULTS, Scenario
 
 _OF_OWNERS = ("owner_dies", "dc_dies", "owners_controller_dies", "owner_stops", "owner_split_off")
 _OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")
@@ -34,6 +34,8 @@ def storm_kinds(scenario: Scenario) -> tuple[str, ...]:
     kinds = [kind for kind in _weighted(KINDS) if may_stall_members(scenario) or kind in HARMLESS]
     kinds = [kind for kind in kinds if kind not in ("move_preference", "standby")]  # part of "request"
     kinds.append("kill_heartbeat_and_lrmd")
+    if scenario.fence_devices:
+        kinds += ["storage_pause" if scenario.devices == SBD else "device_outage", "switch_outage", "link_outage"] * 2
     if scenario.third_party:
         kinds += _weighted(TWO_NODE_FAULTS)
     if scenario.corosync is not None:

@@ -10,8 +10,10 @@ from lab.simulator.combined.fault_kinds import storm_kinds
 from lab.simulator.scenario import (
     DEVICES,
     GUEST,
+    IPMI,
     MOVABLE,
     REMOTES,
+    SBD,
     STOP_GRACE_MS,
     WATCHDOGS,
     Features,
@@ -24,7 +26,7 @@ from lab.simulator.scenario import (
 CHOICES: dict[str, dict[str, int]] = {
     "stack": {"heartbeat": 1, "corosync": 1},
     "tiebreaker": {"none": 2, "yes": 1},
-    "fencing": {"none": 3, "switch": 4, "supplies": 1, "fabric": 1, WATCHDOGS: 2},
+    "fencing": {"none": 3, "switch": 1, IPMI: 2, SBD: 1, "supplies": 1, "fabric": 1, WATCHDOGS: 2},
     "remote": {"none": 3, "yes": 2},
     "guest": {"none": 3, "yes": 1},
     "bundle": {"none": 3, "yes": 1},

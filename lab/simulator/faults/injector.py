@@ -17,6 +17,7 @@ from lab.simulator.network import Weather
 from lab.simulator.nodes.agents import AgentFault as AgentFault
 from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.nodes.process import SimulatedProcess
+from lab.simulator.sbd_disk import DISK
 from lab.simulator.scenario import MOVABLE, PRIMITIVES, Fault
 from lab.simulator.tiebreakers import ARBITER, ROUTER
 from lrmd.messages import OcfExit
@@ -374,6 +375,31 @@ class Injector:
         power = self._cluster.power
         power.failures_left, power.hangs = rng.randint(1, 3), rng.random() < 0.5
         return f"x{power.failures_left}{', without an answer' if power.hangs else ''}"
+
+    def device_outage(self, rng: random.Random) -> str:
+        """Make the fence devices unreachable from one member or from all."""
+        nodes = rng.choice((self._cluster.scenario.nodes, (self._machine(rng).name,)))
+        return f"{' '.join(nodes)} {self._outage(rng, self._cluster.power.paths(*nodes))}"
+
+    def switch_outage(self, rng: random.Random) -> str:
+        """Drop all traffic, including that to the fence devices."""
+        nodes = self._cluster.all_machines
+        return self._outage(rng, self._cluster.paths(*nodes) + self._cluster.power.paths(*nodes))
+
+    def link_outage(self, rng: random.Random) -> str:
+        """Disconnect one member from all machines and from the fence devices."""
+        name = self._machine(rng).name
+        return f"{name} {self._outage(rng, self._cluster.paths(name) + self._cluster.power.paths(name))}"
+
+    def storage_pause(self, rng: random.Random) -> str:
+        """Pause one member's access to the SBD disk."""
+        name = self._machine(rng).name
+        return f"{name} {self._outage(rng, [(name, DISK)])}"
+
+    def _outage(self, rng: random.Random, ways: list[tuple[str, str]]) -> str:
+        duration = rng.randint(300, rng.choice((8_000, 30_000)))
+        self._cluster.network.cut_for(ways, duration)
+        return f"{duration} ms"
 
     def slow_fencing(self, rng: random.Random) -> str:
         """Make the fence device take several seconds to act."""

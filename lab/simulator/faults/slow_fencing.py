@@ -16,7 +16,7 @@ def slow_device(cluster: Infrastructure, rng: random.Random) -> str:
     slow = (rng.randint(3_000, 6_000), rng.randint(6_000, 14_000))
     late = rng.random() < 0.6
     if late:
-        cluster.power.delay_ms = slow
+        cluster.power.latency_ms = slow
     else:
         cluster.power.report_ms = slow
     boot_ms = rng.randint(300, 3_000)
@@ -29,7 +29,7 @@ def slow_device(cluster: Infrastructure, rng: random.Random) -> str:
         if cluster.world.now < until:
             cluster.world.after(POLL_MS, boot_what_is_off)
         else:
-            cluster.power.delay_ms, cluster.power.report_ms = (100, 1500), (0, 200)
+            cluster.power.restore_speed()
 
     machine.power_off("power cut")
     boot_what_is_off()

@@ -7,7 +7,7 @@ cannot stop a resource that another program is using.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -56,6 +56,7 @@ class AgentServices(Protocol):
 
     def fault_of(self, node: str, operation: Operation) -> AgentFault | None: ...
     def run_fence_agent(self, node: str, operation: Operation, done: Callable[[int, str], None]) -> None: ...
+    def reaches_fence_device(self, node: str, operation: Operation) -> bool: ...
     def begin_migration(self, node: str, operation: Operation) -> Migration: ...
     def in_flight(self, node: str) -> list[tuple[str, Operation]]: ...
     def in_maintenance(self, member: str) -> bool: ...
@@ -74,6 +75,8 @@ class AgentRun:
     """Notifies a replacement executor that the agent has exited."""
     fault: AgentFault | None = None
     transfer: Migration | None = None
+    program: Generator[int, None, None] | None = None
+    """The remaining steps of a fence agent."""
     over: bool = False
 
 
@@ -100,7 +103,7 @@ class SimulatedResources:
         """The capabilities that every agent's metadata declares."""
         self.executions: dict[int, AgentRun] = {}
         self.faults: dict[tuple[str, str], AgentFault] = {}
-        self._frozen: list[AgentRun] = []
+        self._frozen: list[Callable[[], None]] = []
 
     # Machine events
 
@@ -108,6 +111,8 @@ class SimulatedResources:
         """Discard all running agents and resources."""
         for execution in self.executions.values():
             execution.over = True
+            if execution.program is not None:
+                execution.program.close()
         self.executions.clear()
         self._frozen.clear()
         for resource in [*self.active, *self._left_behind]:
@@ -143,10 +148,10 @@ class SimulatedResources:
                 self.active.pop(note.operation.resource, None)
 
     def resume(self) -> None:
-        """Finish the agents that would have exited while the machine was paused."""
+        """Continue the agents that would have acted while the machine was paused."""
         frozen, self._frozen = self._frozen, []
-        for execution in frozen:
-            self._end(execution)
+        for action in frozen:
+            action()
 
     def is_changing(self) -> bool:
         """Return whether any resource is starting or stopping."""
@@ -209,7 +214,30 @@ class SimulatedResources:
         elif fault is not None and fault.kind == "slow":
             duration += self._world.delay(1000, 8000)
         execution.fault = fault
-        self._world.after(duration, lambda: self._end(execution))
+        if _contacts_device(operation) and not self._services.reaches_fence_device(self._machine.name, operation):
+            self._services.run_fence_agent(
+                self._machine.name, operation, lambda code, _: self._device_contacted(execution, code)
+            )
+        else:
+            self._world.after(duration, lambda: self._end(execution))
+
+    def _device_contacted(self, execution: AgentRun, code: int) -> None:
+        if code:
+            execution.fault = AgentFault("fail", 1)
+        self._end(execution)
+
+    def run_program(self, operation: Operation, program: Generator[int, None, None]) -> None:
+        """Run the steps of a spawned agent, which yield the time to sleep. They pause and end with its process."""
+        execution = next(each for each in self.executions.values() if each.operation is operation)
+        execution.program = program
+
+        def advance() -> None:
+            if self._machine.paused:
+                self._frozen.append(advance)
+            elif (sleep_ms := next(program, None)) is not None:
+                self._world.after(sleep_ms, advance)
+
+        advance()
 
     def _fault(self, operation: Operation) -> AgentFault | None:
         fault = self.faults.get((operation.resource, operation.action))
@@ -230,7 +258,7 @@ class SimulatedResources:
         if execution.over:
             return
         if self._machine.paused:
-            self._frozen.append(execution)
+            self._frozen.append(lambda: self._end(execution))
             return
         fault = execution.fault
         if execution.transfer is None or (fault is not None and fault.kind in ("fail", "lost")):
@@ -301,8 +329,10 @@ class SimulatedResources:
         if execution.over:
             return
         if self._machine.paused:
-            self._frozen.append(execution)
+            self._frozen.append(lambda: self._killed(execution))
             return
+        if execution.program is not None:
+            execution.program.close()
         if execution.operation.action in ("start", "stop"):
             self._mark_dirty(execution.operation.resource)
         elif execution.transfer is not None:
@@ -411,6 +441,11 @@ class SimulatedResources:
             self._watch.gone(self._machine.name, promotion_of(resource))
         for name in self._inside(resource):
             self._vanish(name)
+
+
+def _contacts_device(operation: Operation) -> bool:
+    """Return whether an operation of a stonith resource runs the fence agent's `monitor`."""
+    return operation.agent.standard == "stonith" and (operation.action == "start" or bool(operation.interval_ms))
 
 
 def _registers_device(operation: Operation) -> bool:
