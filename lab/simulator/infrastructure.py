@@ -25,6 +25,7 @@ from lab.simulator.nodes.remote_links import SimulatedLink
 from lab.simulator.nodes.remote_node import SimulatedRemote
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 from lab.simulator.observer import Observer
+from lab.simulator.sbd_disk import DISK, LOOP_MS
 from lab.simulator.scenario import SBD, Scenario, configuration
 from lab.simulator.tiebreakers import ARBITER, ROUTER, ArbiterMachine, Router
 from lab.simulator.world import World
@@ -87,10 +88,12 @@ class Infrastructure:
         """Power on a machine after a delay, unless it is already on or a fence device keeps it off."""
 
         def boot() -> None:
-            if self.boots_after_reset and not machine.powered and self.power.has_power(machine.name):
+            if not self.network.passes(machine.name, DISK) and self.scenario.devices == SBD:
+                self.world.after(LOOP_MS, boot)  # sbd's start blocks on the paused disk.
+            elif self.boots_after_reset and not machine.powered and self.power.has_power(machine.name):
                 machine.power_on()
 
-        self.world.after(delay_ms, boot)
+        self.world.after(delay_ms + self.power.sbd.start_delay_ms, boot)
 
     def booted(self, machine: SimulatedMachine) -> None:
         """Start sbd on a machine that has booted, if the cluster uses it."""

@@ -13,7 +13,8 @@ BREAK_AFTER_MS = (200, 1500)
 """How long the ends of a stream take to detect a cut, given the daemon's TCP timeouts."""
 
 RESEND_MS = 200
-"""The TCP retransmission delay."""
+"""The first TCP retransmission delay."""
+RESEND_MS_MAX = 120_000
 
 
 @dataclass
@@ -37,6 +38,8 @@ class Stream:
         self.open = True
         self.queued: dict[str, list[Callable[[], None]]] = {end: [] for end in ends}
         self.busy_until: dict[str, int] = dict.fromkeys(ends, 0)
+        self.backing_off: set[str] = set()
+        """The ends that send nothing until their next retransmission."""
         self.on_break: dict[str, Callable[[], None]] = {}
 
     def other(self, end: str) -> str:
@@ -58,6 +61,13 @@ class Network:
         self.stopped: Counter[tuple[str, str]] = Counter()
         """The number of datagrams and streams that cuts have blocked, by sender and receiver."""
         self.lost_in_weather = 0
+        self.user_timeout_ms = 0
+        """TCP_USER_TIMEOUT of the streams. If it is set, all TCP retransmissions back off exponentially, as on Linux.
+
+        Otherwise they have a fixed interval and streams break after `BREAK_AFTER_MS`, which suits a deadtime of 1 s.
+        """
+        self.last_retry_at = 0
+        """The time of the latest retransmission that has been scheduled."""
 
     # -- faults ----------------------------------------------------------------------------------------------------
 
@@ -86,6 +96,10 @@ class Network:
         for stream in self._streams:
             if first in stream.ends and second in stream.ends:
                 self._world.after(self._world.delay(*BREAK_AFTER_MS), functools.partial(self._break_if_cut, stream))
+
+    def unblock_streams(self) -> None:
+        """Undo every `block_streams`."""
+        self._no_streams.clear()
 
     def stream_passes(self, sender: str, receiver: str) -> bool:
         """Return whether stream data can pass from `sender` to `receiver`."""
@@ -156,12 +170,35 @@ class Network:
         world.after(at - world.now, lambda: self._pump(stream, sender))
 
     def _pump(self, stream: Stream, sender: str) -> None:
-        if not stream.open or not stream.queued[sender]:
+        if not stream.open or not stream.queued[sender] or sender in stream.backing_off:
             return
-        if self.stream_passes(sender, stream.other(sender)):
+        if self.user_timeout_ms and not self._is_acknowledged(stream):
+            self._retransmit(stream, sender, 0)
+        elif self.stream_passes(sender, stream.other(sender)):
             stream.queued[sender].pop(0)()
         else:
             self._world.after(RESEND_MS, lambda: self._pump(stream, sender))
+
+    def _is_acknowledged(self, stream: Stream) -> bool:
+        return self.stream_passes(*stream.ends) and self.stream_passes(*reversed(stream.ends))
+
+    def _retransmit(self, stream: Stream, sender: str, waited_ms: int) -> None:
+        if not stream.open or waited_ms >= self.user_timeout_ms:
+            self.break_stream(stream)
+        elif self._is_acknowledged(stream):
+            stream.backing_off.discard(sender)
+            while stream.queued[sender]:
+                stream.queued[sender].pop(0)()
+        else:
+            stream.backing_off.add(sender)
+            retry = functools.partial(self._retransmit, stream, sender)
+            self.retry_later(retry, waited_ms, self.user_timeout_ms - waited_ms)
+
+    def retry_later(self, retry: Callable[[int], None], waited_ms: int, limit_ms: int = RESEND_MS_MAX) -> None:
+        """Schedule the next retransmission of data that has waited for a time. `retry` receives the new total."""
+        delay_ms = min(waited_ms + RESEND_MS, limit_ms) if self.user_timeout_ms else RESEND_MS
+        self.last_retry_at = max(self.last_retry_at, self._world.now + delay_ms)
+        self._world.after(delay_ms, lambda: retry(waited_ms + delay_ms))
 
     def close(self, stream: Stream, closer: str) -> None:
         """Close a stream. The other end notices promptly if it is reachable, and otherwise after a timeout."""
@@ -190,7 +227,7 @@ class Network:
         self._world.after(self._world.delay(*BREAK_AFTER_MS), lambda: self.break_stream(stream))
 
     def _break_if_cut(self, stream: Stream) -> None:
-        if any(not self.stream_passes(end, stream.other(end)) for end in stream.ends):
+        if not self.user_timeout_ms and not self._is_acknowledged(stream):
             self.stopped[stream.ends] += stream.open
             self.break_stream(stream)
 

@@ -16,6 +16,8 @@ class SbdDisk:
     def __init__(self, cluster: MachineCluster) -> None:
         self._cluster = cluster
         self.watchdog_ms = 5000
+        self.start_delay_ms = 0
+        """How much longer a reset node takes to start its cluster services."""
         self.messages: dict[str, str] = {}
         """The sender of the message in each node's slot."""
 

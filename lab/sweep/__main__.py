@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 
 from ipc.files.node_directories import NodeDirectories
 from lab.sweep import record
+from lab.sweep.outage_setups import TIMEOUTS
 from lab.sweep.plans import PLANS, Sequence
 from lab.sweep.runner import Runner
 from lab.sweep.setups import MOMENTS
@@ -47,8 +48,11 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m lab.sweep", usage=_USAGE)
     parser.add_argument("words", nargs="+", help=argparse.SUPPRESS)
     parser.add_argument("--kind", action="append", help="select a KIND, VARIANT or KIND@VARIANT (repeatable)")
-    parser.add_argument("--moment", action="append", choices=MOMENTS, help="select a moment (repeatable)")
+    parser.add_argument(
+        "--moment", action="append", choices=(*MOMENTS, *TIMEOUTS), help="select a moment or timeouts (repeatable)"
+    )
     parser.add_argument("--step", action="append", help="select the sequences that contain a step (repeatable)")
+    parser.add_argument("--every", type=int, metavar="SECONDS", help="select the fault durations that are multiples")
     parser.add_argument("--jobs", type=int, default=1, help="the number of parallel processes")
     parser.add_argument("--seconds", type=float, default=math.inf, help="start no more batches after this time")
     parser.add_argument("--record", type=Path, metavar="FILE", help="save results, and skip the recorded sequences")
@@ -76,6 +80,8 @@ def _select(options: argparse.Namespace) -> list[Sequence]:
         if _matches(options.kind, each.setup.kind, each.setup.variant, each.setup.label)
         and _matches(options.moment, each.setup.moment)
         and _matches(options.step, *each.steps)
+        and not (options.every and each.duration_ms % (1000 * options.every))
+        and not (options.omit_stops and each.duration_ms)
     ]
     if sequences and not selected:
         raise ValueError("no sequence matches --kind, --moment and --step")

@@ -25,6 +25,8 @@ class Harm(StrEnum):
     DOUBLE_PROMOTION = "double-promotion"
     EXCEPTION = "exception"
     DUPLICATE = "duplicate"
+    NO_SURVIVOR = "no-survivor"
+    REPEATED_RESET = "repeated-reset"
     NEEDLESS_FENCING = "needless-fencing"
     LEAKED = "leaked"
     STUCK = "stuck"

@@ -2,28 +2,40 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from hashlib import blake2b
 from itertools import product
 from typing import NamedTuple
 
+from lab.sweep.outage_faults import OUTAGES
+from lab.sweep.outage_setups import LAYOUTS, TIMEOUTS, OutageSetup
 from lab.sweep.setups import IDLE, KINDS, Setup
 from lab.sweep.steps import STEPS, WAITING
 
 
 class Sequence(NamedTuple):
-    """A setup and the names of the steps that run on it."""
+    """A setup and the names of the steps that run on it. The steps of an `OutageSetup` are a fault and its seconds."""
 
-    setup: Setup
+    setup: Setup | OutageSetup
     steps: tuple[str, ...]
 
     @classmethod
     def parse(cls, text: str) -> Sequence:
-        """Parse `KIND MOMENT STEP...`. Raise ValueError for an unknown word."""
+        """Parse `KIND MOMENT STEP...` or `LAYOUT TIMEOUTS FAULT SECONDS`. Raise ValueError for an unknown word."""
         kind, moment, *steps = text.split()
+        if moment in TIMEOUTS:
+            if len(steps) != 2 or steps[0] not in OUTAGES or not re.fullmatch(r"[0-9]{1,5}(\.[0-9]+)?", steps[1]):
+                raise ValueError(f"'{text}' must end with a fault and its seconds: use one of {', '.join(OUTAGES)}")
+            return cls(OutageSetup.parse(kind, moment), tuple(steps))
         if unknown := [step for step in steps if step not in STEPS]:
             raise ValueError(f"there is no step '{unknown[0]}': use one of {', '.join(STEPS)}")
         return cls(Setup.parse(kind, moment), tuple(steps))
+
+    @property
+    def duration_ms(self) -> int:
+        """The duration of the fault, or 0 for a sequence of commands."""
+        return round(1000 * float(self.steps[1])) if isinstance(self.setup, OutageSetup) else 0
 
     def __str__(self) -> str:
         return " ".join((str(self.setup), *self.steps))
@@ -132,6 +144,8 @@ _FINDINGS = (
     "primitive idle erase-node restart",
     "primitive idle erase-node relocate",
 )
+_SECONDS = (*(quarters / 4 for quarters in range(1, 161)), 60, 90, 200, 1000)
+"""The longest durations exceed `fencing-timeout`, `initdead` and `fencing-max-attempts` failed attempts."""
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 
 
@@ -172,6 +186,16 @@ def verdicts() -> list[Sequence]:
     ]
 
 
+def durations() -> list[Sequence]:
+    """Return each fault with every duration, for each layout, stack and set of timeouts."""
+    return [
+        Sequence(OutageSetup(layout, stack, timeouts), (fault, f"{seconds:g}"))
+        for layout, stack, timeouts in product(LAYOUTS, ("", "corosync"), TIMEOUTS)
+        for fault in OUTAGES
+        for seconds in _SECONDS
+    ]
+
+
 def findings() -> list[Sequence]:
     """Return the sequences that have exposed defects."""
     return [Sequence.parse(text) for text in _FINDINGS]
@@ -194,5 +218,5 @@ def shuffled(sequence: Sequence) -> bytes:
 
 
 PLANS: dict[str, Callable[[], list[Sequence]]] = {
-    plan.__name__: plan for plan in (pairs, exhaustive, suspended, verdicts, findings, sample)
+    plan.__name__: plan for plan in (pairs, exhaustive, suspended, verdicts, durations, findings, sample)
 }

@@ -7,7 +7,8 @@ import os
 import time
 import traceback
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import cache, partial
 from itertools import zip_longest
 from pathlib import Path
@@ -16,6 +17,8 @@ from lab.sweep import record
 from lab.sweep.case import Case
 from lab.sweep.epilogue import finish
 from lab.sweep.oracle import Harm
+from lab.sweep.outage_case import OutageCase
+from lab.sweep.outage_setups import OutageSetup
 from lab.sweep.plans import Sequence, shuffled
 from lab.sweep.record import Result
 from lab.sweep.setups import Setup
@@ -28,6 +31,8 @@ _WARM_UP = (
     "remote idle crash cleanup-app erase-lrm restore stop group clone unwrap delete create fence confirm allrestart",
     "primitive idle dcloss nodestart nodestop nodedelete",
     "primitive idle relocate w-param",
+    "remote fast link 30",
+    "pair@corosync fast split 30",
 )
 """These run before the first fork, so that the children inherit the lazily loaded modules and caches."""
 
@@ -40,6 +45,10 @@ class Runner:
 
     def run_one(self, sequence: Sequence) -> tuple[Result, list[str]]:
         """Run a sequence in this process, and return its result and trace."""
+        if isinstance(sequence.setup, OutageSetup):
+            outage = OutageCase(sequence.setup)
+            outage.begin(sequence.steps[0])
+            return _finish_outage(outage, sequence), outage.trace
         case = self._prepare(sequence.setup)
         is_complete = all(self._advance(case, step) for step in (*sequence.steps, None))
         return self._result(case, sequence, is_complete=is_complete), case.site.trace
@@ -47,8 +56,11 @@ class Runner:
     def run_all(self, sequences: list[Sequence], path: Path, jobs: int, seconds: float) -> None:
         """Run sequences in child processes, and append their results to a file. Start no batch after `seconds`."""
         deadline = time.monotonic() + seconds
-        for text in _WARM_UP if sequences else ():
-            Runner().run_one(Sequence.parse(text))
+        kinds = {type(each.setup) for each in sequences}
+        for warm_up in map(Sequence.parse, _WARM_UP):
+            if type(warm_up.setup) in kinds:
+                Runner().run_one(warm_up)
+        settled = cache(OutageCase)
         prepared = cache(self._prepare)
         running: set[int] = set()
         try:
@@ -57,7 +69,10 @@ class Runner:
                     running.discard(os.wait()[0])
                 if time.monotonic() >= deadline:
                     break
-                running.add(_fork(partial(self._explore, prepared(batch[0].setup), batch, 0, path)))
+                if isinstance(setup := batch[0].setup, OutageSetup):
+                    running.add(_fork(partial(_explore_durations, settled(setup), batch, path)))
+                else:
+                    running.add(_fork(partial(self._explore, prepared(setup), batch, 0, path)))
         finally:
             for pid in running:
                 os.waitpid(pid, 0)
@@ -99,6 +114,35 @@ class Runner:
         checked = _HARMS_WITHOUT_STOPS if self._omit_stops else tuple(Harm)
         failures = {harm: text for harm, text in case.oracle.failures.items() if harm in checked}
         return Result(str(sequence), failures, not (is_complete or failures), self._omit_stops)
+
+
+def _explore_durations(case: OutageCase, sequences: list[Sequence], path: Path) -> None:
+    """Simulate one fault once, and fork at each duration to end it."""
+
+    def branch(sequence: Sequence) -> None:
+        record.append(path, [_finish_outage(case, sequence)])
+
+    case.begin(sequences[0].steps[0])
+    for sequence in sorted(sequences, key=lambda each: each.duration_ms):
+        with _reporting_exceptions(case):
+            case.run_to(sequence.duration_ms)
+        os.waitpid(_fork(partial(branch, sequence)), 0)
+
+
+def _finish_outage(case: OutageCase, sequence: Sequence) -> Result:
+    with _reporting_exceptions(case):
+        case.run_to(sequence.duration_ms)
+        case.finish()
+    return Result(str(sequence), case.failures)
+
+
+@contextmanager
+def _reporting_exceptions(case: OutageCase) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        case.log(traceback.format_exc())
+        case.report(Harm.EXCEPTION, repr(error))
 
 
 def _by_prefix(sequences: Iterable[Sequence], length: int) -> dict[Sequence, list[Sequence]]:

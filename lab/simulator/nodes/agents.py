@@ -103,6 +103,8 @@ class SimulatedResources:
         """The capabilities that every agent's metadata declares."""
         self.executions: dict[int, AgentRun] = {}
         self.faults: dict[tuple[str, str], AgentFault] = {}
+        self.blocked: set[str] = set()
+        """The resources whose agents wait for paused storage."""
         self._frozen: list[Callable[[], None]] = []
 
     # Machine events
@@ -152,6 +154,11 @@ class SimulatedResources:
         frozen, self._frozen = self._frozen, []
         for action in frozen:
             action()
+
+    def unblock(self) -> None:
+        """Continue the agents that wait for storage."""
+        self.blocked.clear()
+        self.resume()
 
     def is_changing(self) -> bool:
         """Return whether any resource is starting or stopping."""
@@ -257,7 +264,7 @@ class SimulatedResources:
     def _end(self, execution: AgentRun) -> None:
         if execution.over:
             return
-        if self._machine.paused:
+        if self._machine.paused or self._waits_for_storage(execution.operation):
             self._frozen.append(lambda: self._end(execution))
             return
         fault = execution.fault
@@ -265,6 +272,9 @@ class SimulatedResources:
             self._exit(execution, self._perform(execution.operation, fault))
         else:
             self._exit(execution, execution.transfer.end("" if fault is None or fault.kind == "slow" else fault.kind))
+
+    def _waits_for_storage(self, operation: Operation) -> bool:
+        return operation.resource in self.blocked and operation.resource in self.active
 
     def _lacks_container(self, operation: Operation) -> bool:
         return bool(operation.container) and operation.container not in self.active

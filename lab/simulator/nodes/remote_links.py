@@ -108,7 +108,7 @@ class SimulatedLink:
             end.sending = True
             self._world.after(self._delay(), lambda: self._deliver(end))
 
-    def _deliver(self, end: _End) -> None:
+    def _deliver(self, end: _End, waited_ms: int = 0) -> None:
         other = self._machine if end is self.member else self.member
         assert other is not None
         if not end.is_known or (end.closed_at is not None and self._world.now > end.closed_at + ORPHAN_MS):
@@ -116,7 +116,7 @@ class SimulatedLink:
         there = other.process.machine
         if not there.powered or not self._cluster.network.stream_passes(end.process.machine.name, there.name):
             self._cluster.network.stopped[end.process.machine.name, there.name] += there.powered
-            self._world.after(RESEND_MS, lambda: self._deliver(end))
+            self._cluster.network.retry_later(lambda total_ms: self._deliver(end, total_ms), waited_ms)
             return
         end.sending = False
         if not other.is_known:
