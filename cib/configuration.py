@@ -349,6 +349,12 @@ def has_bundles(document: Document) -> bool:
     return section is not None and section.find("bundle") is not None
 
 
+def uses_dlm(document: Document) -> bool:
+    """Return whether a resource runs the distributed lock manager (DLM)."""
+    section = document.section("resources")
+    return section is not None and section.find(".//*[@type='controld']") is not None
+
+
 def bundle_nodes(document: Document) -> list[str]:
     """Return the names of the bundle nodes: one per replica of each bundle that contains a primitive."""
     section = document.section("resources")

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.configuration import uses_dlm
 from cib.replica_messages import Outcome
 from cib.typed_views.change_events import AttributeChanged, classify
 from crmd.dc.abort_reasons import abort_for
@@ -28,6 +29,7 @@ from crmd.dc.coordinator import (
     Hold,
 )
 from crmd.dc.draining_nodes import blocks_scheduling
+from crmd.dc.fence_race_inputs import race_against
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
@@ -49,7 +51,6 @@ from crmd.dc.outbox import (
 from crmd.dc.remote.nodes import REMOTE_TIMER
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
-from crmd.dc.two_node_fencing_delay import fencing_delay_ms
 from crmd.dc.withheld_action_retry import WITHHELD_TIMER
 from crmd.events import ControllerSettings, ToPolicyEngine
 from crmd.local_cib_replica import DcWrite, OthersChanged, dc_role
@@ -72,7 +73,6 @@ from crmd.peer_messages import (
     Term,
     VotersCommitted,
 )
-from crmd.recorded.operation_history import runs
 from crmd.states import RECORDED, State
 from crmd.timers import Timer
 from heartbeat.messages import Member, Quorum, unheard
@@ -172,15 +172,21 @@ class DcTerm:
             known,
             self._before.term,
             members.left,
-            max(self._stop_grace(), self._startup_hold()),
+            max(self._wait_for_lost_nodes(), self._startup_hold()),
             now,
         )
         if own is None:
             follower.wait_for_table(term)
 
-    def _stop_grace(self) -> Hold:
-        """Return the scheduling delay that gives lost nodes time to stop their resources."""
-        return Hold(self._membership.hold_until, "for stop-grace to expire")
+    def _wait_for_lost_nodes(self) -> Hold:
+        """Return the delay that gives lost nodes time to stop their resources or, with fencing, to rejoin."""
+        members = self._membership
+        grace = Hold(members.hold_until, "for stop-grace to expire")
+        absent = (name for name in self._cib.voters if name not in members.names and name not in members.left)
+        lost = [name for name in absent if not self._cib.is_recorded_down(name)]
+        if not lost or not members.quorum.quorate or not self._cib.options().stonith_enabled:
+            return grace
+        return max(grace, Hold(members.rejoins_until, f"for {', '.join(lost)} to rejoin"))
 
     def _startup_hold(self) -> Hold:
         """Return how long a new DC waits for nodes that it has not seen yet (`dc-deadtime`), so that they can finish
@@ -235,15 +241,8 @@ class DcTerm:
             case AskSchedule(request, busy):
                 point = self._member.local_replica.point
                 self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
-            case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
-                spare_ms = (
-                    0 if action == "on" or delay_ms or self._cib.is_remote(target) else self._fencing_delay_ms(target)
-                )
-                told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
-                if action != "on" and target not in self._membership.names:
-                    why = unheard(target, told) or why
-                asked = FencingOrigin(dc.term, number, why=why)
-                self._member.local_fencer.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
+            case FenceTarget():
+                self._fence(dc, effect, now)
             case FenceForTool():
                 self._fence_for_tool(dc, effect, now)
             case AskOwnTable():
@@ -255,16 +254,16 @@ class DcTerm:
             case _:
                 self._outbox.put(effect)
 
-    def _fencing_delay_ms(self, target: str) -> int:
-        members = self._membership
-
-        def running_on(node: str) -> int:
-            names = {entry.resource for entry in self._cib.history(node)}
-            return sum(runs(self._cib.history(node, name)) for name in names)
-
-        return fencing_delay_ms(
-            members.quorum, members.names, self._me, target, running_on, members.settings.deadtime_ms
-        )
+    def _fence(self, dc: Coordinator, effect: FenceTarget, now: Milliseconds) -> None:
+        target, cib = effect.target, self._cib
+        asked = FencingOrigin(dc.term, effect.id, why=effect.why)
+        race = None
+        if effect.action != "on" and target not in self._membership.names and not cib.is_remote(target):
+            told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
+            # DLM cannot merge two partitions, so it needs the fencing even if the node returns.
+            asked = replace(asked, why=unheard(target, told) or effect.why, for_loss=not uses_dlm(cib.document))
+            race = race_against(target, self._me, self._membership, cib, now)
+        self._member.local_fencer.request(asked, target, effect.action, effect.timeout_ms, effect.delay_ms, now, race)
 
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
         asked = FencingOrigin(dc.term, effect.number, effect.origin, effect.asker)
@@ -382,7 +381,7 @@ class DcTerm:
 
     def quorum_changed(self, quorum: Quorum, state: State, now: Milliseconds) -> None:
         """Handle the gain or loss of quorum without a change of membership."""
-        self.coordinator.quorum(quorum, state, self._stop_grace(), now)
+        self.coordinator.quorum(quorum, state, self._wait_for_lost_nodes(), now)
         self.coordinator.take_role()
 
     def on_nodes_draining(self, nodes: tuple[str, ...], now: Milliseconds) -> None:

@@ -55,6 +55,7 @@ from crmd.node_shutdown import NodeShutdown
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     NO_TERM,
+    RACE_RULES,
     CancelOrder,
     CibHere,
     Dampened,
@@ -152,6 +153,7 @@ class LocalMember:
         me = self._me = settings.node
         self._outbox = outbox
         self._replica = replica
+        self._all_know = all_know
         self.started = now
         self.cib = cib = CibView(replica, settings.zone)
         self.membership = membership = KnownMembership()
@@ -233,7 +235,7 @@ class LocalMember:
         # In a large cluster, only the DC collects the fencing history, and the other members get it from the DC.
         asks = len(view.members) <= ALL_TO_ALL_MAX or self.election.comes_late
         self.local_fencer.members(view.names, self.membership.generations, now, asks=asks)
-        self._update_self_fencing(now)
+        self._update_fencer(now)
         self._outbox.put(Happened(FsaInput.VIEW))
         self._reset_if_cut_off(message)
 
@@ -281,8 +283,8 @@ class LocalMember:
 
     def _leave_view(self, reason: str, now: Milliseconds) -> None:
         level: Level = "warning" if self.membership.view is not None else "info"
-        self.membership.lost()
-        self._update_self_fencing(now)
+        self.membership.lost(now)
+        self._update_fencer(now)
         self.election.standing = Candidacy(is_dc=False, served=0)
         self.election.leave()
         self._outbox.note(level, "view.lost", f"this node is not a cluster member: {reason}")
@@ -291,15 +293,15 @@ class LocalMember:
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
         """Handle the gain or loss of quorum without a change of membership."""
         self.membership.quorum_changed(quorum, now)
-        self._update_self_fencing(now)
+        self._update_fencer(now)
         self.follower.quorum_changed(quorate=quorum.quorate)
 
     def own_resets(self, nodes: tuple[SelfReset, ...], now: Milliseconds) -> None:
         """Record which nodes reset themselves with a watchdog when they are isolated."""
         self.membership.own_resets = nodes
-        self._update_self_fencing(now)
+        self._update_fencer(now)
 
-    def _update_self_fencing(self, now: Milliseconds) -> None:
+    def _update_fencer(self, now: Milliseconds) -> None:
         of = self.membership.own_resets
         self.local_fencer.own_resets(
             tuple(
@@ -308,6 +310,8 @@ class LocalMember:
             ),
             now,
         )
+        if not self.membership.quorum.quorate:
+            self.local_fencer.quorum_lost(now)
 
     def peer(self, node: str, state: PeerState, own: State, now: Milliseconds) -> None:
         """Handle a change in the state of another member's controller process."""
@@ -345,6 +349,8 @@ class LocalMember:
         assert self.membership.view is not None
         self.follower.recorded = self.membership.view.members
         self.election.join_completed()
+        if len(self.membership.names) > 1:
+            self.membership.peers_share_race_rules = self._all_know(RACE_RULES)
 
     def store_own_start_state(self, now: Milliseconds) -> None:
         """Write this node's start state if the DC's release cannot. Call this before confirming the join.

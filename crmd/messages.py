@@ -489,6 +489,8 @@ class FenceRecord(msgspec.Struct, frozen=True):
     """The Unix time of the request, or 0 if unknown."""
     why: str = ""
     """The cluster's reason for the fencing, if known."""
+    cancelled: bool = False
+    """Whether the state is `failed` only because the fencing was no longer needed."""
 
     @classmethod
     def of(cls, record: KeptRecord) -> "FenceRecord":

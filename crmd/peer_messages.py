@@ -67,9 +67,11 @@ TRANSIENT_UTILIZATION = "transient-utilization"
 """Capability: stores transient attributes whose names begin with `#utilization:` as node capacity."""
 CLAIMS = "claims"
 """Capability: maintains the claim ledger as DC (`crmd.claims`)."""
+RACE_RULES = "race-rules"
+"""Capability: orders a fence race by the rules of `stonith.fence_race`."""
 ABILITIES = (
     LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, NODE_TASKS, REMOTE_NODES, DRILLS,
-    WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION, CLAIMS,
+    WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION, CLAIMS, RACE_RULES,
 )  # fmt: skip
 """The capabilities added since release 0.1.
 

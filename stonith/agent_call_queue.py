@@ -13,7 +13,7 @@ GUARD_MS = 5_000
 """The extra wait beyond an agent's timeout, after which its result is considered lost."""
 
 RunEffect = RunAgent | KillAgent | SetTimer | CancelTimer
-Purpose = Literal["metadata", "query", "look", "own slot", "act"]
+Purpose = Literal["metadata", "query", "race", "own slot", "act", "aborted"]
 
 
 @dataclass(slots=True)

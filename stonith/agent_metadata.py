@@ -26,6 +26,8 @@ class FenceAgentMetadata(msgspec.Struct, frozen=True):
     """
     on_target: bool = False
     """Whether `on` must run on the target itself. On another node it would install the target's key there."""
+    reboot_method: str = ""
+    """How the agent reboots by default: `onoff`, `cycle`, or an empty string if that is unknown."""
 
     def supports(self, action: str) -> bool:
         """Whether the agent lists `action`."""
@@ -71,7 +73,16 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
         parameters,
         on_is_unfencing=any(_is_set(element.get(name)) for element in on for name in _UNFENCING),
         on_target=any(_is_set(element.get("on_target")) for element in on),
+        reboot_method=_reboot_method(root, parameters),
     )
+
+
+def _reboot_method(root: ElementTree.Element, parameters: tuple[str, ...]) -> str:
+    """Return the default `method`. Without that parameter, the agents' common library switches off and then on."""
+    content = root.find("parameters/parameter[@name='method']/content")
+    if content is not None:
+        return content.get("default", "")
+    return "onoff" if "power_wait" in parameters else ""
 
 
 def _is_set(flag: str | None) -> bool:

@@ -99,11 +99,6 @@ class Device(msgspec.Struct, frozen=True):
         value = leading_integer(self.parameters.get(f"pcmk_{action}_retries"))
         return DEFAULT_RETRIES if value is None else max(1, value)
 
-    @property
-    def has_delay(self) -> bool:
-        """Whether pcmk_delay_base or pcmk_delay_max is configured."""
-        return "pcmk_delay_base" in self.parameters or "pcmk_delay_max" in self.parameters
-
     def delay_ms(self, target: str, chance: Chance) -> int:
         """How long to wait before `target` is fenced: the base, and a random part up to pcmk_delay_max."""
         base, longest = self.delay_range_ms(target)

@@ -2,9 +2,9 @@
 
 from stonith.agent_call_queue import describe_end
 from stonith.agent_metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
-from stonith.device import AgentAction, Device, FenceAction, HostCheck, TopologyLevel
+from stonith.device import AgentAction, Device, FenceAction, HostCheck
 from stonith.events import DevicesChanged
-from stonith.fencing_plan import Alternative, alternatives, unfencing
+from stonith.fencing_plan import Alternative, DeviceStep, alternatives, can_abort, unfencing
 from stonith.host_mapping import agent_parameters, device_name_of, host_check, parse_list_output, spelled_in
 from stonith.topology import levels_for
 
@@ -19,18 +19,21 @@ class DeviceRegistry:
     """
 
     def __init__(self) -> None:
-        self.devices: tuple[Device, ...] = ()
-        self.concurrent = True
-        self._levels: tuple[TopologyLevel, ...] = ()
+        self.configuration = DevicesChanged(())
         self._metadata: dict[str, FenceAgentMetadata] = {}
         self._listed: dict[str, tuple[str, ...]] = {}
         """The result of each device's last successful `list` call."""
+
+    @property
+    def devices(self) -> tuple[Device, ...]:
+        """The enabled devices, in configuration order."""
+        return self.configuration.devices
 
     def configure(self, event: DevicesChanged) -> None:
         """Replace the devices and levels with those in the CIB."""
         same = {device.id for device in event.devices if device in self.devices}
         self._listed = {name: names for name, names in self._listed.items() if name in same}
-        self.devices, self._levels, self.concurrent = event.devices, event.levels, event.concurrent
+        self.configuration = event
 
     def without_metadata(self) -> list[Device]:
         """Return one device for each agent whose metadata is not cached, in configuration order."""
@@ -71,6 +74,10 @@ class DeviceRegistry:
         """Return whether the device supports the `status` action."""
         return self._known(device).supports("status") or "pcmk_status_action" in device.parameters
 
+    def can_abort(self, step: DeviceStep) -> bool:
+        """Return whether the agent of this step may be killed; see `stonith.fencing_plan.can_abort`."""
+        return can_abort(step, self._known(step.device))
+
     def parameters(self, device: Device, action: AgentAction, target: str | None) -> dict[str, str]:
         """Return the parameters to pass to a device's agent for an action."""
         if action == "metadata":
@@ -107,7 +114,7 @@ class DeviceRegistry:
         if action == "on":
             # Run elsewhere, an on_target action would replace that node's key with the target's.
             usable = [device for device in usable if on_target or not metadata[device.agent].on_target]
-        return alternatives(action, usable, levels_for(target, self._levels), metadata)
+        return alternatives(action, usable, levels_for(target, self.configuration.levels), metadata)
 
     def _known(self, device: Device) -> FenceAgentMetadata:
         return self._metadata.get(device.agent, ASSUMED)

@@ -63,6 +63,18 @@ class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
     nodes: tuple[WatchdogPromise, ...]
 
 
+class Race(msgspec.Struct, frozen=True):
+    """The facts about a partitioned pair in which the target may be fencing this node; see `stonith.fence_race`."""
+
+    deadtime_ms: int
+    rejoin_ms: int
+    """The time that the target gets to rejoin after the fence device has answered."""
+    runs_more: bool
+    """Whether this node runs more resources than the target, or else has the lower name."""
+    is_disputed: bool = False
+    """Whether `runs_more` depends on recent operations that the target may not know of."""
+
+
 class FenceRequested(msgspec.Struct, frozen=True, tag=True):
     """Event: power `target` off or on, or reboot it. Exactly one `FencingDone` with the same ID follows."""
 
@@ -75,13 +87,15 @@ class FenceRequested(msgspec.Struct, frozen=True, tag=True):
     wall: WallSeconds
     delay_ms: int = 0
     """A delay in addition to the devices' own (priority-fencing-delay), or `SKIP_DELAYS`."""
-    head_start_ms: int = 0
-    """A delay that lets the target win a fence race between two nodes.
-
-    It is skipped if the device has its own delay or reports that the target is off.
-    """
+    race: Race | None = None
     why: str = ""
     """The cluster's reason for fencing. Empty for a manual request."""
+    for_loss: bool = False
+    """Whether the only reason is that the target is lost, so that its return withdraws the request."""
+
+
+class QuorumLost(msgspec.Struct, frozen=True, tag=True):
+    """Event: this node may no longer fence lost nodes, because they may be in the partition that has quorum."""
 
 
 class AgentRan(msgspec.Struct, frozen=True, tag=True):
@@ -131,6 +145,7 @@ FencerEvent = (
     | HistoryWanted
     | OwnResetsKnown
     | FenceRequested
+    | QuorumLost
     | AgentRan
     | ExecutorLost
     | FenceConfirmed

@@ -3,6 +3,7 @@
 - Each job has one target and one action. Identical requests share a job, and each gets exactly one reply.
 - A job tries the target's topology levels, or else each capable device, and then the other members in turn.
 - A node never runs an agent to fence itself, and a forwarded request is never forwarded again.
+- A job for a lost node is withdrawn when the node returns.
 - With watchdog fencing, waiting out the target's promised timeout replaces a device's confirmation.
 
 See docs/design/fencing.md.
@@ -36,10 +37,13 @@ from stonith.events import (
     HistoryWanted,
     OwnResetsKnown,
     PeerSaid,
+    QuorumLost,
+    Race,
     ResetOrdered,
     SendFencer,
     WatchdogPromise,
 )
+from stonith.fence_race import RaceWait, turn_in_race
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.history import FencingHistory
@@ -64,6 +68,11 @@ MAX_WAITING = 256
 """The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
+LATE_EFFECT_MS = 5000
+"""How long the command of a killed agent may still take to switch its target off."""
+_POLL_MS = 500
+_RETURNED = "it has rejoined the cluster"
+_NO_QUORUM = "the partition that requested it has lost quorum"
 _REJOINED = "it has restarted and rejoined the cluster"
 _ALREADY_FORWARDED = (
     "no device on this node can fence the target, and a fencing request has already been forwarded to other "
@@ -99,6 +108,10 @@ class Fencer:
         """Whether this fencer has requested the earlier history from the other members."""
         self._generations: dict[str, int] = {}
         """The last known generation of each node."""
+        self._first_life = 0
+        """This node's first generation since the controller started."""
+        self._races: dict[str, tuple[Race, Milliseconds]] = {}
+        """The race with each lost node, and when it began. Retries keep the order of the first request."""
         self._jobs: dict[int, FencingJob] = {}
         self._last_job = 0
         self._unanswered: dict[int, str] = {}
@@ -128,6 +141,9 @@ class Fencer:
             case FenceRequested():
                 self._read_wall(event.wall)
                 self._requested(event)
+            case QuorumLost():
+                for job in [job for job in self._jobs.values() if job.for_loss and not job.begun]:
+                    self._withdraw(job, _NO_QUORUM)
             case AgentRan():
                 self._read_wall(event.wall)
                 self._agent_ran(event)
@@ -170,6 +186,7 @@ class Fencer:
     def _devices_changed(self, event: DevicesChanged) -> None:
         self._device_registry.configure(event)
         self._own_resets.configure(event)
+        self._races.clear()
         for problem in unreadable(event.levels):
             self._note(
                 "error",
@@ -186,7 +203,11 @@ class Fencer:
         before, self._members = self._members, event.members
         self._generations = dict(event.lives)
         self._history.members_changed(event.members, self._generations.get(self._node))
-        self._cancel_for_restarted_targets()
+        self._races = {name: race for name, race in self._races.items() if name not in event.members}
+        self._report_pause()
+        for job in list(self._jobs.values()):
+            if reason := self._why_needless(job.target, job.life, by_people=job.by_people, for_loss=job.for_loss):
+                self._withdraw(job, reason)
         gone = [name for name in before if name not in event.members]
         new = tuple(name for name in event.members if name not in before)
         self._repeat_requests(event.members)  # the view change may have dropped requests or replies
@@ -209,15 +230,18 @@ class Fencer:
             if job.stage is JobStage.FORWARDED and job.asked[-1] in members:
                 self._out.append(SendFencer((job.asked[-1],), self._forward_request(job)))
 
-    def _cancel_for_restarted_targets(self) -> None:
-        """Cancel the automatic fencing of nodes that have restarted and rejoined, unless a fence device has begun to
-        act.
+    def _report_pause(self) -> None:
+        """Report to the other members that this node has a new generation without having been reset."""
+        life = self._generations.get(self._node, 0)
+        self._first_life = self._first_life or life
+        if life != self._first_life and len(self._members) > 1:
+            self._out.append(SendFencer((), ShareRecords((), first_life=self._first_life)))
 
-        Such a node reports its resources when it joins, and the DC requests fencing again if necessary.
-        """
-        for job in list(self._jobs.values()):
-            if not job.begun and not job.by_people and self._has_restarted(job.target, job.life):
-                self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
+    def _extend_to_resumed(self, target: str, first_life: int) -> None:
+        """Let the running jobs cover a paused node's new generation. Their reset is evidently still to come."""
+        for job in self._jobs.values():
+            if job.target == target and job.action != "on" and job.begun and 0 < first_life <= job.life:
+                self._begin(job)
 
     def _has_restarted(self, target: str, life: int) -> bool:
         return target in self._members and self._generations.get(target, life) != life
@@ -236,6 +260,7 @@ class Fencer:
             case ShareRecords():
                 going_on = {job.record.key for job in self._jobs.values()}
                 self._history.merge(event.message, going_on, self._wall())
+                self._extend_to_resumed(event.sender, event.message.first_life)
                 if event.message.asks:
                     self._history.send_to(event.sender)
                     self._repeat_requests((event.sender,))  # the restarted controller has lost earlier requests
@@ -264,52 +289,36 @@ class Fencer:
             self._out.append(SendFencer((waiter.sender,), answer))
         elif not any(waiter in job.waiters for job in self._jobs.values()):
             incarnation = max(message.life, self._generations.get(message.target, 0))
-            if message.life and message.client == CLUSTER and self._has_restarted(message.target, message.life):
-                self._answer(waiter, message.target, message.action, False, "", _REJOINED)
+            by_people = message.client != CLUSTER
+            if reason := self._why_needless(
+                message.target, message.life or incarnation, by_people=by_people, for_loss=message.for_loss
+            ):
+                self._answer(waiter, message.target, message.action, False, "", reason)
                 return
-            self._enlist(
-                waiter,
-                message.target,
-                message.action,
-                message.timeout_ms,
-                message.delay_ms,
-                message.client,
-                incarnation,
-                message.why,
-            )
+            self._enlist(waiter, message, incarnation)
 
     # Requests
 
     def _requested(self, event: FenceRequested) -> None:
-        waiter, incarnation = LocalWaiter(event.id), self._generations.get(event.target, 0)
-        self._enlist(
-            waiter, event.target, event.action, event.timeout_ms, event.delay_ms, event.client, incarnation, event.why
-        )
-        if event.head_start_ms and (job := self._jobs.get(self._last_job)) is not None and waiter in job.waiters:
-            job.head_start_ms = event.head_start_ms
+        job = self._enlist(LocalWaiter(event.id), event, self._generations.get(event.target, 0))
+        if job is not None and event.race is not None:
+            job.is_retry = event.target in self._races
+            job.race, job.unanswered_since = self._races.setdefault(event.target, (event.race, self._now))
 
-    def _enlist(
-        self,
-        waiter: Waiter,
-        target: str,
-        action: FenceAction,
-        timeout_ms: int,
-        delay_ms: int,
-        client: str,
-        life: int,
-        why: str = "",
-    ) -> None:
+    def _enlist(self, waiter: Waiter, request: FenceRequested | ForwardRequest, life: int) -> FencingJob | None:
+        """Reject a request, add it to an identical job, or return a new job for it."""
+        target, action, client, why = request.target, request.action, request.client, request.why
         if isinstance(waiter, RemoteWaiter) and is_same_node(target, self._node) and action != "on":
             self._answer(waiter, target, action, False, "", "a node cannot fence itself")
-            return
+            return None
         if sum(len(job.waiters) for job in self._jobs.values()) >= MAX_WAITING:
             self._answer(waiter, target, action, False, "", f"{MAX_WAITING} fencing requests are already pending")
-            return
+            return None
         for job in self._jobs.values():
             same = is_same_node(job.target, target) and job.action == action and not job.is_answered
             # A job whose device has started may have fenced an earlier incarnation. A later one needs its own job, or a
             # running node would be recorded as fenced.
-            if same and (not job.begun or job.life == life):
+            if same and not job.withdrawn and (not job.begun or job.life == life):
                 if isinstance(waiter, RemoteWaiter) and job.stage is JobStage.FORWARDED:
                     self._answer(waiter, target, action, False, "", _ALREADY_FORWARDED)
                 else:
@@ -317,11 +326,12 @@ class Fencer:
                     job.keys += [waiter.key] if isinstance(waiter, RemoteWaiter) else []
                     job.life = max(job.life, life)
                     job.by_people = job.by_people or client != CLUSTER
+                    job.for_loss = job.for_loss and request.for_loss
                     self._note(
                         "notice", "fence.joined", f"{target} is already being fenced",
                         target=target, action=action, client=client,
                     )  # fmt: skip
-                return
+                return None
         self._last_job += 1
         number = self._last_job
         wall = self._wall()
@@ -330,13 +340,15 @@ class Fencer:
             client=client, executed_by="", device="", asked_at=wall, completed_at=WallSeconds(0), why=why,
         )  # fmt: skip
         keys = [waiter.key] if isinstance(waiter, RemoteWaiter) else []
-        job = FencingJob(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life)
+        job = FencingJob(number, target, action, request.timeout_ms, request.delay_ms, record, [waiter], keys, life)
+        job.for_loss = request.for_loss
         job.by_people = client != CLUSTER
         self._jobs[number] = job
         if job.local:
             self._history.publish(record)
         text = f"Fencing of {target} requested{': ' if why else ''}{why}"
         self._note("notice", "fence.asked", text, target=target, action=action, client=client)
+        return job
 
     def _start_queued_jobs(self) -> None:
         """Start queued fencing jobs. Only one job runs per target, or only one in total if concurrent fencing is
@@ -350,7 +362,7 @@ class Fencer:
 
     def _startable(self) -> FencingJob | None:
         running = [job for job in self._jobs.values() if job.stage is not JobStage.QUEUED]
-        if not self._device_registry.concurrent and not all(job.is_answered for job in running):
+        if not self._device_registry.configuration.concurrent and not all(job.is_answered for job in running):
             return None
         busy = [job.target.lower() for job in running]
         queued = (job for job in self._jobs.values() if job.stage is JobStage.QUEUED)
@@ -386,65 +398,156 @@ class Fencer:
             if not job.plan and self._device_registry.devices:
                 what = "switch on" if job.action == "on" else "fence"
                 job.problems.append(f"no device can {what} {job.target}")
-        delay_ms = job.delay_ms + self._device_delay_ms(job) if job.plan else 0
-        # A fence race between two nodes is decided by the first device that actually fences.
-        device = next((way[0].device for way in job.plan if not way[0].device.only_listens), None)
-        if device is not None and not delay_ms and not device.has_delay:
-            delay_ms = job.head_start_ms
-            if delay_ms:
-                self._query_power_status(job, device)
-        self._continue_after(job, delay_ms)
+        self._next_alternative(job, job.delay_ms)
 
-    def _device_delay_ms(self, job: FencingJob) -> int:
-        """Return the fencing delay of the first device in the level or device sequence that the job will try next."""
-        if not job.plan or job.action == "on" or job.delay_ms == SKIP_DELAYS:
+    def _next_alternative(self, job: FencingJob, delay_ms: int = 0) -> None:
+        """Try the next level or device after its delay, to which `delay_ms` is added."""
+        if not job.plan or job.withdrawn:
+            self._forward(job)
+            return
+        attempt = job.attempt = FencingAttempt(job.plan.pop(0), job.timeout_ms)
+        job.wait = None
+        if job.race is None:
+            self._continue_after(job, attempt, delay_ms + self._device_delay_ms(job, attempt))
+        elif attempt.way[0].only_listens:
+            self._continue_after(job, attempt, self._device_delay_ms(job, attempt))
+        else:
+            self._await_turn(job, attempt, job.race)
+        if not job.is_retry:
+            job.unanswered_since = None
+
+    # Delays
+
+    def _device_delay_ms(self, job: FencingJob, attempt: FencingAttempt) -> int:
+        if job.action == "on" or job.delay_ms == SKIP_DELAYS:
             return 0
-        return job.plan[0][0].device.delay_ms(job.target, self._chance)
+        return attempt.way[0].delay_ms(job.target, self._chance)
 
-    def _continue_after(self, job: FencingJob, delay_ms: int) -> None:
+    def _continue_after(self, job: FencingJob, attempt: FencingAttempt, delay_ms: int) -> None:
         if delay_ms > 0:
-            job.stage = JobStage.DELAYING
-            self._note(
-                "info", "fence.delay", f"fencing of {job.target} starts after the fencing delay", delay_ms=delay_ms
-            )
+            self._begin_delay(job, delay_ms)
             self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + delay_ms)))
         else:
+            self._act(job, attempt)
+
+    def _begin_delay(self, job: FencingJob, delay_ms: int, condition: str = "") -> None:
+        job.stage = JobStage.DELAYING
+        text = f"fencing of {job.target} starts after the fencing delay{condition}"
+        self._note("info", "fence.delay", text, delay_ms=delay_ms)
+
+    def _await_turn(self, job: FencingJob, attempt: FencingAttempt, race: Race) -> None:
+        registry, way = self._device_registry, attempt.way
+        drawn_ms = self._device_delay_ms(job, attempt)
+        turn = turn_in_race(race, registry.configuration, self._node, job.target, way, drawn_ms, job.delay_ms)
+        device = next((each for each in way if registry.supports_status(each) and not each.is_sbd), None)
+        if device is None:
+            self._continue_after(job, attempt, turn.wait_ms)
+            return
+        since = self._now if job.unanswered_since is None else job.unanswered_since
+        job.wait = RaceWait(turn, device, attempt.left_ms, since, self._now, is_alone=len(way) == 1)
+        self._begin_delay(job, turn.wait_ms, f", which begins when {device.id} answers")
+        self._query_in_race(job, job.wait)
+
+    def _query_in_race(self, job: FencingJob, wait: RaceWait) -> None:
+        target = job.target if wait.action == "status" else None
+        parameters = self._device_registry.parameters(wait.device, wait.action, target)
+        self._runs.begin(job.number, "race", wait.device, wait.action, parameters, wait.timeout_ms)
+        self._record_executor(job, self._node, wait.device.id)
+
+    def _race_query_ended(
+        self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, exit_code: int | None, problem: str, cause: str
+    ) -> None:
+        assert job.wait is not None
+        if exit_code == 0 or (exit_code == OFF and run.action == "status"):
+            # The device is reachable, so the next attempt need not allow for an outage before this answer.
+            job.unanswered_since = None
+            if job.target in self._races:
+                self._races[job.target] = (self._races[job.target][0], self._now)
+            at = job.wait.answered(run, exit_code, self._now)
+            if at > self._now:
+                self._out.append(SetTimer(job.delay_timer, at))
+            else:
+                self._act(job, attempt)
+        elif job.wait.failed(run, self._now):
+            self._query_in_race(job, job.wait)
+        else:
+            job.record_failure(self._log_failure(job, run, problem, attempt.tries, again=False), cause)
             self._next_alternative(job)
 
-    def _query_power_status(self, job: FencingJob, device: Device) -> None:
-        """Query the target's power status, because the fencing delay can be skipped if it is already off."""
-        parameters = self._device_registry.parameters(device, "status", job.target)
-        self._runs.begin(job.number, "look", device, "status", parameters, job.head_start_ms)
-
-    def _delay_ended(self, job: FencingJob) -> None:
+    def _delay_ended(self, job: FencingJob, attempt: FencingAttempt) -> None:
         """Continue a delayed job. With SBD, first check whether the target has already fenced this node.
 
         sbd polls its slot and flushes all filesystems before it resets the node, which can outlast the delay.
         """
-        device = job.plan[0][0].device if job.plan else None
-        if device is None or device.agent != "fence_sbd" or job.has_read_own_slot:
-            self._next_alternative(job)
-            return
-        job.has_read_own_slot = True
-        parameters = self._device_registry.parameters(device, "status", self._node)
-        self._runs.begin(job.number, "own slot", device, "status", parameters, OWN_SLOT_MS)
+        device = attempt.way[0]
+        if job.wait is not None and self._now < job.wait.until:
+            self._query_in_race(job, job.wait)
+        elif device.agent != "fence_sbd" or job.has_read_own_slot:
+            self._act(job, attempt)
+        else:
+            job.has_read_own_slot = True
+            parameters = self._device_registry.parameters(device, "status", self._node)
+            self._runs.begin(job.number, "own slot", device, "status", parameters, OWN_SLOT_MS)
 
-    def _own_slot_read(self, job: FencingJob, *, has_message: bool) -> None:
+    def _own_slot_read(self, job: FencingJob, attempt: FencingAttempt, *, has_message: bool) -> None:
         """Fence now, or first wait for this node's own reset. The wait ends, because the message may be stale."""
         if has_message:
             text = f"Fencing of {job.target} is postponed, because this node's own SBD slot contains a fencing message"
             self._note("warning", "fence.race_lost", text, target=job.target)
-        self._continue_after(job, job.timeout_ms if has_message else 0)
+        self._continue_after(job, attempt, job.timeout_ms if has_message else 0)
+
+    # Withdrawal
+
+    def _why_needless(self, target: str, life: int, *, by_people: bool, for_loss: bool) -> str:
+        """Return why a fencing is no longer needed, or an empty string.
+
+        The target reports its resources when it joins, and the DC requests fencing again if necessary.
+        """
+        if for_loss:
+            return _RETURNED if self._is_member(target) else ""
+        return _REJOINED if not by_people and self._has_restarted(target, life) else ""
+
+    def _withdraw(self, job: FencingJob, reason: str) -> None:
+        """End a job as soon as that leaves no device half done and no command unaccounted for."""
+        if job.withdrawn or (job.begun and not job.for_loss):
+            return
+        job.withdrawn = reason
+        attempt = job.attempt
+        if not job.begun or job.stage not in (JobStage.ACTING, JobStage.FORWARDED):
+            self._cancel(job)
+        elif job.stage is JobStage.ACTING and attempt is not None and attempt.step and not attempt.has_acted:
+            if attempt.step.device.only_listens:
+                self._cancel(job)
+            elif self._device_registry.can_abort(attempt.step):
+                self._out += self._runs.kill(job.number)
+                job.stage = JobStage.ABORTED
+                job.aborted_at = self._now
+                text = f"Fencing of {job.target} was interrupted, because {reason}; checking whether it stays on"
+                self._note("notice", "fence.aborted", text, target=job.target)
+                self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
+
+    def _query_after_abort(self, job: FencingJob, attempt: FencingAttempt) -> None:
+        device = attempt.way[0]
+        parameters = self._device_registry.parameters(device, "status", job.target)
+        timeout_ms = device.timeout_ms("status", DEFAULT_QUERY_TIMEOUT_MS)
+        self._runs.begin(job.number, "aborted", device, "status", parameters, timeout_ms)
+
+    def _status_after_abort(self, job: FencingJob, attempt: FencingAttempt, *, is_off: bool) -> None:
+        """Complete the fencing if the killed agent's command took effect, or else the target would stay off."""
+        assert job.aborted_at is not None
+        if is_off:
+            job.withdrawn = ""
+            job.for_loss = False
+            self._act(job, attempt)
+        elif self._now >= job.aborted_at + LATE_EFFECT_MS:
+            self._cancel(job)
+        else:
+            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
+
+    def _cancel(self, job: FencingJob) -> None:
+        self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
 
     # Acting
-
-    def _next_alternative(self, job: FencingJob) -> None:
-        if not job.plan:
-            self._forward(job)
-            return
-        job.stage = JobStage.ACTING
-        job.attempt = FencingAttempt(job.plan.pop(0), job.timeout_ms)
-        self._act(job, job.attempt)
 
     def _start_runs(self) -> None:
         """Start the queued fence agent calls whose devices are free.
@@ -480,15 +583,32 @@ class Fencer:
         if step is None:
             del self._jobs[job.number]
             return
+        if not job.is_answered:
+            job.stage = JobStage.ACTING
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
+        if job.race is not None and step.device.agent_delay_ms:
+            parameters["delay"] = "0"  # This node's turn included the agent's delay.
         if attempt.uses_full_timeout:
             parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
         self._record_executor(job, self._node, step.device.id)
 
     def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str, cause: str) -> None:
+        tries = attempt.tries
+        again = attempt.failed(run.took_ms(self._now)) and (attempt.has_acted or not job.withdrawn)
+        text = self._log_failure(job, run, problem, tries, again=again)
+        if again and job.race is not None and job.wait is not None and not attempt.has_acted:
+            job.unanswered_since = run.started
+            self._await_turn(job, attempt, job.race)
+        elif again or attempt.skip():
+            self._act(job, attempt)
+        else:
+            job.record_failure(text, cause)
+            self._next_alternative(job)
+
+    def _log_failure(self, job: FencingJob, run: DeviceRun, problem: str, tries: int, *, again: bool) -> str:
+        """Log a failed agent call, and return its description."""
         text = f"{run.action} by {run.device.id}: {problem}"
-        tries, again = attempt.tries, attempt.failed(run.took_ms(self._now))
         what = (
             f"{job.target} was fenced, but did not power on" if job.is_answered else f"fencing of {job.target} failed"
         )
@@ -496,11 +616,7 @@ class Fencer:
             "warning", "fence.attempt_failed", f"{what}, {text}",
             target=job.target, device=run.device.id, attempt=tries, again=again,
         )  # fmt: skip
-        if again or attempt.skip():
-            self._act(job, attempt)
-        else:
-            job.record_failure(text, cause)
-            self._continue_after(job, self._device_delay_ms(job))
+        return text
 
     def _forward(self, job: FencingJob) -> None:
         """Forward a fencing job to the next cluster member that has not tried it. If all have tried, use watchdog
@@ -508,8 +624,11 @@ class Fencer:
 
         If the fence device configuration has changed in the meantime, retry on this node first.
         """
-        if not job.by_people and self._has_restarted(job.target, job.life):
-            self._finish(job, ok=False, device="", by=self._node, reason=_REJOINED, needless=True)
+        job.withdrawn = job.withdrawn or self._why_needless(
+            job.target, job.life, by_people=job.by_people, for_loss=job.for_loss
+        )
+        if job.withdrawn:
+            self._cancel(job)
             return
         if job.outdated:
             job.restart()
@@ -584,7 +703,7 @@ class Fencer:
         """Complete the job if the target's watchdog must have fired by now, or set a timer for that time."""
         if self._is_member(job.target):
             if not job.begun or self._has_restarted(job.target, job.life):
-                why = "it has rejoined the cluster"
+                why = _RETURNED
                 if self._has_restarted(job.target, job.life):
                     # A restart of the cluster software looks the same as a reboot, so this is no confirmation.
                     why = (
@@ -614,7 +733,7 @@ class Fencer:
         client = "tool" if job.by_people and record.client == CLUSTER else record.client
         delay_ms = job.delay_ms if job.attempt is None or job.delay_ms == SKIP_DELAYS else 0
         return ForwardRequest(
-            record.key, job.target, job.action, job.timeout_ms, client, job.life, delay_ms, record.why
+            record.key, job.target, job.action, job.timeout_ms, client, job.life, delay_ms, record.why, job.for_loss
         )
 
     def _forward_failed(self, job: FencingJob, problem: str, cause: str = "") -> None:
@@ -667,14 +786,6 @@ class Fencer:
         job = self._jobs.get(run.job)
         if job is None:
             return
-        if run.purpose == "look":
-            if exit_code == OFF and job.stage is JobStage.DELAYING:
-                self._out.append(CancelTimer(job.delay_timer))
-                self._next_alternative(job)
-            return
-        if run.purpose == "own slot":
-            self._own_slot_read(job, has_message=exit_code == OFF)
-            return
         if run.purpose == "query":
             assert job.inquiry is not None
             if problem := job.inquiry.answered(run, exit_code, output, errors):
@@ -682,11 +793,18 @@ class Fencer:
             self._inquire(job, job.inquiry)
             return
         assert job.attempt is not None
-        if exit_code == 0:
+        problem = describe_end(exit_code, errors or output)
+        if run.purpose == "race":
+            self._race_query_ended(job, job.attempt, run, exit_code, problem, cause)
+        elif run.purpose == "own slot":
+            self._own_slot_read(job, job.attempt, has_message=exit_code == OFF)
+        elif run.purpose == "aborted":
+            self._status_after_abort(job, job.attempt, is_off=exit_code == OFF)
+        elif exit_code == 0:
             job.attempt.succeeded()
             self._act(job, job.attempt)
         else:
-            self._step_failed(job, job.attempt, run, describe_end(exit_code, errors or output), cause)
+            self._step_failed(job, job.attempt, run, problem, cause)
 
     def _on_metadata(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
         device = run.device
@@ -710,9 +828,10 @@ class Fencer:
         job = self._jobs.get(int(number))
         if job is None:
             return
-        if kind == "delay" and job.stage is JobStage.DELAYING:
-            self._out += self._runs.kill(job.number)
-            self._delay_ended(job)
+        if kind == "delay" and job.stage is JobStage.DELAYING and job.attempt is not None:
+            self._delay_ended(job, job.attempt)
+        elif kind == "delay" and job.stage is JobStage.ABORTED and job.attempt is not None:
+            self._query_after_abort(job, job.attempt)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time", TIMED_OUT)
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):
@@ -759,7 +878,10 @@ class Fencer:
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
         self._out += [CancelTimer(timer) for timer in (job.delay_timer, job.forward_timer, job.reset_timer)]
-        self._record_result(job, ok=ok, device=device, by=by, reason=reason)
+        job.record = replace(job.record, cancelled=needless)
+        self._record_result(
+            job, ok=ok, device=device, by=by, reason=f"cancelled, because {reason}" if needless else reason
+        )
         level: NoteLevel = "notice" if ok or needless else "error"
         what = f"{job.target} was fenced" if ok else f"{job.target} could not be fenced: {reason}"
         if needless:

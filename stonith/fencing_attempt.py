@@ -19,6 +19,10 @@ class FencingAttempt:
             "a fencing attempt must have at least one step, because an empty attempt would count as a success"
         )
         self.devices = tuple(dict.fromkeys(step.device.id for step in alternative))
+        self.way = [step.device for step in alternative if not step.may_fail]
+        """The devices that must all succeed."""
+        self.has_acted = False
+        """Whether a step has succeeded."""
         self._steps = list(alternative)
         self._timeout_ms = timeout_ms
         self.tries = 0
@@ -54,6 +58,7 @@ class FencingAttempt:
 
     def succeeded(self) -> None:
         """Advance to the next step after the agent reported success."""
+        self.has_acted = True
         del self._steps[0]
         self._begin()
 

@@ -6,8 +6,11 @@ from typing import Self
 
 import msgspec
 
+from ipc.time_units import Milliseconds
 from stonith.device import FenceAction
 from stonith.device_search import DeviceSearch
+from stonith.events import Race
+from stonith.fence_race import RaceWait
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_plan import Alternative
 from stonith.messages import NO_DEVICE, FenceRecord
@@ -25,9 +28,11 @@ class JobStage(Enum):
     GATHERING = "gathering"
     """Querying the agents for their metadata and targets."""
     DELAYING = "delaying"
-    """Waiting for the device's or the request's delay."""
+    """Waiting for the device's or the request's delay, or for this node's turn in a fence race."""
     ACTING = "acting"
     """Running a fence agent."""
+    ABORTED = "aborted"
+    """Checking whether a killed agent had already sent its command."""
     FORWARDED = "forwarded"
     """Waiting for another member to fence the target."""
     OWN_RESET = "own reset"
@@ -79,8 +84,18 @@ class FencingJob:
     """The alternative that is being tried; None before the first one."""
     asked: list[str] = field(default_factory=list)
     """The members that the job was forwarded to. The last one is currently handling it."""
-    head_start_ms: int = 0
-    """The delay that lets the target win a fence race; see `FenceRequested`."""
+    for_loss: bool = False
+    """Whether the target's loss is the only reason for the job."""
+    withdrawn: str = ""
+    """Why the job is no longer needed. It then starts no further attempt."""
+    aborted_at: Milliseconds | None = None
+    """When the agent was killed because the job was withdrawn."""
+    race: Race | None = None
+    unanswered_since: Milliseconds | None = None
+    """When the race began, if no device can be assumed to have been reachable since."""
+    is_retry: bool = False
+    """Whether an earlier job in the same race has failed."""
+    wait: RaceWait | None = None
     has_read_own_slot: bool = False
     """Whether this node has checked its own SBD slot after the delay."""
     outdated: bool = False
@@ -103,7 +118,7 @@ class FencingJob:
 
     def power_on(self) -> Self:
         """Return the job that runs the remaining, optional steps of this successful job."""
-        return replace(self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[])
+        return replace(self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[], for_loss=False)
 
     @property
     def is_answered(self) -> bool:

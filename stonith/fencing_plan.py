@@ -6,6 +6,9 @@ import msgspec
 
 from stonith.agent_metadata import FenceAgentMetadata
 from stonith.device import MEANS_OFF, Device, FenceAction, TopologyLevel
+from stonith.events import DevicesChanged
+from stonith.host_mapping import may_fence
+from stonith.topology import UnreadableLevel, levels_for
 
 
 class DeviceStep(msgspec.Struct, frozen=True):
@@ -51,6 +54,15 @@ def device_sets(usable: list[Device], levels: list[TopologyLevel] | None) -> lis
     return [devices for devices in sets if devices]
 
 
+def configured_device_sets(fencing: DevicesChanged, target: str) -> list[list[Device]]:
+    """Return `device_sets` as far as the configuration shows them, without querying any device."""
+    usable = [each for each in fencing.devices if may_fence(each, target)]
+    try:
+        return device_sets(usable, levels_for(target, fencing.levels))
+    except UnreadableLevel:
+        return []
+
+
 def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
     """Return the steps that restore a node's storage or network access, or an empty tuple if no device needs that.
 
@@ -78,6 +90,20 @@ def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str,
     return off + tuple(
         DeviceStep(device, "on", may_fail=True) for device in devices if _powers_on_again(device, metadata)
     )
+
+
+def can_abort(step: DeviceStep, known: FenceAgentMetadata) -> bool:
+    """Return whether `status` shows afterwards if the agent of this step had acted before it was killed.
+
+    That holds for a power device that switches the node off. A reset leaves no trace, storage fencing may have been
+    half done, and SBD reports a node as off before it has read its message.
+    """
+    device = step.device
+    if device.is_sbd or not known.supports("status") or not _powers_on_again(device, {device.agent: known}):
+        return False
+    method = device.parameters.get("method", known.reboot_method).lower()
+    command = device.command(step.action).lower()
+    return command in MEANS_OFF or (command == "reboot" and method == "onoff")
 
 
 def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:

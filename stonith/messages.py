@@ -98,6 +98,8 @@ class FenceRecord(msgspec.Struct, frozen=True):
     """The target's generation that was fenced, or 0 if unknown."""
     why: str = ""
     """The cluster's reason for fencing. Empty for a manual request or one from release 0.1."""
+    cancelled: bool = False
+    """Whether the state is `failed` only because the fencing was no longer needed."""
 
 
 class DeviceAnswer(msgspec.Struct, frozen=True):
@@ -124,6 +126,8 @@ class ShareRecords(msgspec.Struct, frozen=True, tag=True):
     """Whether the sender has just started and requests the receiver's history."""
     fresh: bool = False
     """Whether the records have just changed, as opposed to being a copy of older history."""
+    first_life: int = 0
+    """The sender's first generation since its controller started, if a pause has given it a new one."""
 
 
 class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
@@ -145,6 +149,8 @@ class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
     """The priority-fencing-delay, if the sender has not already waited for it, or `SKIP_DELAYS`."""
     why: str = ""
     """The cluster's reason for fencing."""
+    for_loss: bool = False
+    """See `FenceRequested.for_loss`."""
 
 
 class ForwardResult(msgspec.Struct, frozen=True, tag=True):

@@ -1,6 +1,6 @@
 """Calculates the time from a node's failure until its fencing is complete.
 
-The race delay, the wait for a watchdog, SBD's start delay and timeouts, and the drill's estimate all come from here:
+The wait for a watchdog, SBD's start delay and timeouts, and the drill's estimate all come from here:
 
     failure -> detection -> earlier levels -> fencing delays -> the device acts -> msgwait or watchdog -> fenced
 """
@@ -8,22 +8,19 @@ The race delay, the wait for a watchdog, SBD's start delay and timeouts, and the
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import takewhile
 
 from msgspec import Struct
 
 from cib.values.scalars import interval_ms_or
 from heartbeat.protocol_timeouts import watchdog_timeout_ms
 from stonith.device import Device
-from stonith.events import DevicesChanged
-from stonith.fencing_plan import device_sets
-from stonith.host_mapping import may_fence
-from stonith.topology import UnreadableLevel, levels_for
+from stonith.events import DevicesChanged, Race
+from stonith.fence_race import Turn, turn_in_race
+from stonith.fencing_plan import configured_device_sets
 
 OWN_SLOT_MS = 10_000
 """The timeout for reading this node's own SBD slot after a fencing delay."""
-_RACE_DELAY_MS_MIN = 5000
-_RACE_LEAD_MS_MIN = 3000
-_KEEPALIVES_IN_DEADTIME = 6
 _OVERHEAD_MS = 5000
 """The time allowed for electing a DC, running the scheduler and starting the fence agent."""
 _TIMEOUT_S_MIN = 60
@@ -36,16 +33,8 @@ drift.
 """
 
 
-def race_delay_ms(deadtime_ms: int) -> int:
-    """Return how long one node of a partitioned pair waits so that its peer can fence first.
-
-    The nodes detect the partition up to one keepalive apart, so a long deadtime needs a longer delay.
-    """
-    return max(_RACE_DELAY_MS_MIN, deadtime_ms // _KEEPALIVES_IN_DEADTIME + _RACE_LEAD_MS_MIN)
-
-
 def race_winner(nodes: Iterable[str], running_on: Callable[[str], int]) -> str:
-    """Return the node that fences without the race delay. It runs the most resources, or else has the lowest name."""
+    """Return the node that fences first unless delays decide. It runs the most resources, or has the lowest name."""
     return min(nodes, key=lambda node: (-running_on(node), node))
 
 
@@ -106,7 +95,8 @@ class Timeline(Struct, frozen=True):
 
         sbd clears its slot when it starts. A rebooted node that starts sbd earlier can therefore be reset again.
         """
-        delay_ms = max(map(self._longest_wait_for_sbd_ms, nodes), default=0)
+        names = list(nodes)
+        delay_ms = max(map(self._longest_wait_for_sbd_ms, names, reversed(names)), default=0)
         return _seconds(self.layout.longest_detection_ms + delay_ms + _OVERHEAD_MS)
 
     def start_delay_s(self, nodes: Iterable[str]) -> int:
@@ -117,22 +107,26 @@ class Timeline(Struct, frozen=True):
         """Return whether any way to fence a node includes SBD."""
         return any(device.is_sbd for way in self._ways(target) for device in way)
 
-    def expected_ms(self, target: str, *, has_priority: bool, wins_race: bool, answer_ms: int, last_ms: int) -> int:
+    def expected_ms(
+        self, target: str, peer: str, *, has_priority: bool, wins_race: bool, answer_ms: int, last_ms: int
+    ) -> int:
         """Estimate the time from the detection of a node's power loss until the node counts as fenced.
 
-        `answer_ms` is the fence device's response time, and `last_ms` is the duration of the node's last fencing. The
-        latter replaces the estimate if it is longer, unless the duration of the device's action is known.
+        `peer` is the other node of a pair. `answer_ms` is the fence device's response time, and `last_ms` is the
+        duration of the node's last fencing. The latter replaces the estimate if it is longer, unless the duration of
+        the device's action is known.
         """
-        ways = self._ways(target)
-        total_ms = self.priority_delay_ms if has_priority and ways else 0
-        for way in ways:
+        total_ms = 0
+        priority_ms = self.priority_delay_ms if has_priority else 0
+        for way in self._ways(target):
             first = way[0]
-            total_ms += sum(first.delay_range_ms(target)) // 2 + sum(each.agent_delay_ms for each in way)
+            drawn_ms = sum(first.delay_range_ms(target)) // 2
             if first.only_listens:
-                total_ms += self._failure_ms(first)
+                total_ms += drawn_ms + self._failure_ms(first)
                 continue
-            if first.is_sbd and wins_race and not has_priority:  # Other devices report that the target is off.
-                total_ms += self._race_delay_ms(ways)
+            turn = self._turn(peer, target, way, drawn_ms, priority_ms, runs_more=not wins_race)
+            # A single power device reports that the target is off, which ends the race.
+            total_ms += turn.wait_ms if first.is_sbd or len(way) > 1 else turn.configured_ms
             msgwait_ms = 1000 * self.msgwait_s * sum(each.is_sbd for each in way)
             is_known = msgwait_ms and all(each.is_sbd for each in way)
             return max(0 if is_known else last_ms, total_ms + answer_ms + msgwait_ms)
@@ -141,22 +135,30 @@ class Timeline(Struct, frozen=True):
         watchdog_ms = watchdog_timeout_ms(self.layout.longest_detection_ms)
         return max(total_ms, watchdog_wait_ms(self.fencing.watchdog_ms, watchdog_ms))
 
-    def _longest_wait_for_sbd_ms(self, target: str) -> int:
+    def _longest_wait_for_sbd_ms(self, target: str, peer: str) -> int:
         """Return the time until the first SBD device acts if all devices before it time out, or 0 without one."""
-        ways = self._ways(target)
-        total_ms = max(self.priority_delay_ms, self._race_delay_ms(ways))
-        for way in ways:
-            total_ms += way[0].delay_range_ms(target)[1]
-            for device in way:
-                if device.is_sbd:
-                    return total_ms + device.agent_delay_ms
-                total_ms += self._failure_ms(device)
+        total_ms = 0
+        for way in self._ways(target):
+            drawn_ms = way[0].delay_range_ms(target)[1]
+            if not any(device.is_sbd for device in way):
+                total_ms += drawn_ms + sum(map(self._failure_ms, way))
+                continue
+            turns = (
+                self._turn(peer, target, way, drawn_ms, self.priority_delay_ms, runs_more=each)
+                for each in (True, False)
+            )
+            earlier = takewhile(lambda device: not device.is_sbd, way)
+            return total_ms + max(turn.wait_ms for turn in turns) + sum(map(self._failure_ms, earlier))
         return 0
 
-    def _race_delay_ms(self, ways: list[list[Device]]) -> int:
-        device = next((way[0] for way in ways if not way[0].only_listens), None)
-        applies = self.layout.has_fence_race and device is not None and not device.has_delay
-        return race_delay_ms(self.layout.deadtime_ms) if applies else 0
+    def _turn(
+        self, by: str, target: str, way: list[Device], drawn_ms: int, priority_ms: int, *, runs_more: bool
+    ) -> Turn:
+        if self.layout.has_fence_race:
+            race = Race(self.layout.deadtime_ms, 0, runs_more)
+            return turn_in_race(race, self.fencing, by, target, way, drawn_ms, priority_ms)
+        delay_ms = priority_ms + drawn_ms + sum(each.agent_delay_ms for each in way)
+        return Turn(True, delay_ms, delay_ms)
 
     def _failure_ms(self, device: Device) -> int:
         """Return the longest time that a device takes to fail."""
@@ -168,8 +170,4 @@ class Timeline(Struct, frozen=True):
         )
 
     def _ways(self, target: str) -> list[list[Device]]:
-        usable = [each for each in self.fencing.devices if may_fence(each, target)]
-        try:
-            return device_sets(usable, levels_for(target, self.fencing.levels))
-        except UnreadableLevel:
-            return []
+        return configured_device_sets(self.fencing, target)

@@ -61,6 +61,7 @@ class HistoryEntryView(msgspec.Struct, frozen=True):
     last_rc_change: int
     migrate_source: str = ""
     migrate_target: str = ""
+    exec_ms: int = 0
 
 
 class ShutdownLock(msgspec.Struct, frozen=True):
@@ -237,6 +238,7 @@ def _entries(resource: Element) -> tuple[HistoryEntryView, ...]:
             _number(element.get("last-rc-change"), 0),
             migrate_source=element.get("migrate_source", ""),
             migrate_target=element.get("migrate_target", ""),
+            exec_ms=_number(element.get("exec-time"), 0),
         )
         for element in elements(resource)
         if element.tag == "lrm_rsc_op"

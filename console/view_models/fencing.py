@@ -199,6 +199,8 @@ def _attempt(record: FencingView) -> Attempt:
     what = "powered on" if record.action == "on" else "fenced"
     if record.device == MANUAL:
         text = f"{record.target} was manually confirmed as powered off"
+    elif record.cancelled:
+        text = f"{record.target} was not fenced"
     else:
         text = f"{record.target} {record.state.verb} {what}{by}"
     wanted = record.why or (f"requested by {record.client} on {record.origin}" if record.client != CLUSTER else "")

@@ -239,7 +239,7 @@ class FactCollector:
             return
         is_new = record.key in self._fencing or abs(record.completed_at * 1000 - at) < 2000
         self._fencing.discard(record.key)
-        if not is_new:
+        if not is_new or record.cancelled:
             return
         if not record.state.succeeded:
             event = Occurrence(Code.FENCING_FAILED, node, user=user, value=record.state.value, detail=record.reason)

@@ -35,6 +35,8 @@ from stonith.events import (
     KillAgent,
     OwnResetsKnown,
     PeerSaid,
+    QuorumLost,
+    Race,
     RecordChanged,
     ResetOrdered,
     RunAgent,
@@ -56,6 +58,8 @@ class FencingOrigin(msgspec.Struct, frozen=True):
     """A description of the client. Nodes of release 0.1 do not send it."""
     why: str = ""
     """The DC's reason for the fencing."""
+    for_loss: bool = False
+    """See `FenceRequested.for_loss`."""
 
     @property
     def client(self) -> str:
@@ -141,6 +145,11 @@ class LocalFencer:
         self._past.members_changed({name: incarnations.get(name, 0) for name in names}, self._instant(now))
         self._dispatch(FencerMembers(names, tuple(incarnations.items()), asks), now)
 
+    def quorum_lost(self, now: Milliseconds) -> None:
+        """Withdraw the fencing of lost nodes, unless this node may fence without quorum."""
+        if self.resets and self._cib.options().no_quorum_policy != "ignore":
+            self._dispatch(QuorumLost(), now)
+
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
         """Request the fencing history from these members, unless it has already been requested."""
         self._dispatch(HistoryWanted(of), now)
@@ -185,7 +194,7 @@ class LocalFencer:
         timeout_ms: int,
         delay_ms: int,
         now: Milliseconds,
-        head_start_ms: int = 0,
+        race: Race | None = None,
     ) -> None:
         """Ask the fencer to fence or unfence a node."""
         self._last += 1
@@ -194,8 +203,8 @@ class LocalFencer:
         if self._own_resets:
             self._update_self_fencing(now)
         event = FenceRequested(
-            self._last, target, action, timeout_ms, asked.client, WallSeconds(self._cib.wall), delay_ms, head_start_ms,
-            asked.why,
+            self._last, target, action, timeout_ms, asked.client, WallSeconds(self._cib.wall), delay_ms, race,
+            asked.why, asked.for_loss,
         )  # fmt: skip
         self._dispatch(event, now)
 

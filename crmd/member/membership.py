@@ -13,8 +13,11 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc.time_units import Milliseconds
+from stonith.fence_race import rejoin_ms, slow_ports_ms
 
 NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
+_VOTE_MS = 250
+"""Quorum can be reported this long after its view without any network outage."""
 
 
 class KnownMembership:
@@ -43,6 +46,35 @@ class KnownMembership:
         """Since when this partition has been able to rely on watchdog resets without gaining a member."""
         self._without: dict[str, Milliseconds] = {}
         """When each former member left the view."""
+        self._no_quorum_since: Milliseconds | None = None
+        """When this node lost the quorum that it had."""
+        self.rejoins_until = Milliseconds(0)
+        """The time until which lost nodes are expected back, because the network has just returned."""
+        self.peers_share_race_rules = True
+        """Whether all members had the capability `RACE_RULES` when this node last had a peer."""
+
+    @property
+    def rejoin_ms(self) -> int:
+        """The time that a healthy node needs to become a member again after a network outage."""
+        return rejoin_ms(self.settings.deadtime_ms, on_corosync=self.settings.engine == "corosync")
+
+    def absent_since(self, name: str, now: Milliseconds) -> Milliseconds:
+        """Return when a node left the view, or `now` if this controller did not see that."""
+        return self._without.get(name, now)
+
+    def _set_quorum(self, quorum: Quorum, now: Milliseconds) -> None:
+        if self.quorum.quorate and not quorum.quorate:
+            self._no_quorum_since = now
+        elif quorum.quorate and self._no_quorum_since is not None:
+            if now - self._no_quorum_since > _VOTE_MS:
+                self._expect_rejoins(now, now - self._no_quorum_since)
+            self._no_quorum_since = None
+        self.quorum = quorum
+
+    def _expect_rejoins(self, now: Milliseconds, outage_ms: int = 0) -> None:
+        # The members have only just rejoined each other, so the others may need two membership changes.
+        until = now + 2 * self.rejoin_ms + slow_ports_ms(outage_ms)
+        self.rejoins_until = Milliseconds(max(self.rejoins_until, until))
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -68,7 +100,7 @@ class KnownMembership:
         Also update two times that depend on quorum: the end of the `stop-grace` period in which lost nodes stop their
         resources, and the start of the wait for their watchdogs to reset them.
         """
-        self.quorum = quorum
+        self._set_quorum(quorum, now)
         if quorum.quorate:
             self.hold_until = max(self.hold_until, self._stops_until)
         if not _others_self_fence(quorum):
@@ -112,6 +144,9 @@ class KnownMembership:
         """
         unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
+        absent = {*self._without, *message.lost}
+        if any(each.name in absent and each.generation == self.last_seen(each.name) for each in message.view.members):
+            self._expect_rejoins(now)
         self._update_exclusion_times(message, now)
         before, view = self.view, message.view
         self.view, self.quorum = view, message.quorum
@@ -131,9 +166,10 @@ class KnownMembership:
             if message.quorum.quorate:
                 self.hold_until = max(self.hold_until, self._stops_until)
 
-    def lost(self) -> None:
+    def lost(self, now: Milliseconds) -> None:
         """Clear the view and quorum after this node has dropped out of the membership."""
-        self.view, self.quorum = None, NO_QUORUM
+        self.view = None
+        self._set_quorum(NO_QUORUM, now)
         self._together_since = None
 
 

@@ -19,8 +19,9 @@ from manage.common.suggested_fix import advise
 from manage.common.tool_error import Failure
 from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.status.health_finding import RISK, UNSEEN, Finding
+from stonith.fence_race import race_delay_ms
 from stonith.sbd import SETTINGS, START_DELAY, TIMING, disks_of, has_automatic_timing, read_settings, start_delay_of
-from stonith.timeline import Timeline, race_delay_ms
+from stonith.timeline import Timeline
 
 _FIX = ("crm cluster health", "sbd", "--fix")
 _TOLERATED_RACE_DELAYS = 3

@@ -441,7 +441,10 @@ class _ScriptedPower(Power):
             stage.log(f"{asking.name} fence agent {action} {target}")
             if target in stage.all_machines:
                 stage.invariants.fencing.begins(asking, stage.all_machines[target])
-        stage.at(stage.fence_ms, lambda: self._perform(asking, operation, target, done))
+        stage.at(
+            min(stage.fence_ms, 100) if action == "status" else stage.fence_ms,
+            lambda: self._perform(asking, operation, target, done),
+        )
 
     def _perform(
         self, asking: SimulatedMachine, operation: Operation, target: str, done: Callable[[int, str], None]

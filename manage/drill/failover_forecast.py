@@ -176,10 +176,14 @@ class Forecaster:
         has_race = len(self._voters) == TWO_NODES and self._votes.two_node and not self._arbiter
         layout = Layout(evidence.deadtime_ms, has_race, evidence.quorum_device_ms)
         timeline = timeline_of(document, layout, evidence.msgwait_s)
-        running = {node.name: len(node.running) for node in cluster.nodes}
+        devices = {each.id for each in timeline.fencing.devices}
+        running = {
+            node.name: sum(each.id.partition(":")[0] not in devices for each in node.running) for node in cluster.nodes
+        }
         winner = race_winner(self._voters, running.__getitem__) if has_race else ""
+        racers = sorted(self._voters, key=lambda node: node != winner) if has_race else []
         self._fencing = timeline.fencing
-        self._durations = Durations(operations_in_status(document), evidence, timeline, winner)
+        self._durations = Durations(operations_in_status(document), evidence, timeline, racers)
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:

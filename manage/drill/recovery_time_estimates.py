@@ -22,8 +22,11 @@ class Durations:
     An operation that was never observed counts as 0.
     """
 
-    def __init__(self, in_status: Iterable[Timed], evidence: Evidence, timeline: Timeline, race_winner: str) -> None:
-        self._evidence, self._timeline, self._race_winner = evidence, timeline, race_winner
+    def __init__(self, in_status: Iterable[Timed], evidence: Evidence, timeline: Timeline, racers: list[str]) -> None:
+        """`racers` holds the two nodes of a fence race, beginning with the one that runs more resources."""
+        self._evidence = evidence
+        self._timeline = timeline
+        self._racers = racers
         self._last = newest([*in_status, *(each for one in evidence.starts for each in one.operations)])
         self._longest: dict[tuple[str, str], int] = {}
         for each in self._last.values():
@@ -66,6 +69,7 @@ class Durations:
         answer = max((each.took_ms for each in told if is_same_node(each.target, node)), default=0)
         done = (each for each in self._evidence.fencings if is_same_node(each.target, node) and each.has_fenced)
         last = next((1000 * (each.when - each.asked) for each in done if each.asked), 0)
+        peer = next((each for each in self._racers if each != node), "")
         return self._timeline.expected_ms(
-            node, has_priority=has_priority, wins_race=node == self._race_winner, answer_ms=answer, last_ms=last
+            node, peer, has_priority=has_priority, wins_race=node in self._racers[:1], answer_ms=answer, last_ms=last
         )

@@ -164,7 +164,7 @@ def _new_fencing(before: ServiceStates, after: ServiceStates) -> list[str]:
     return [
         f"{each.target} {each.state.verb} fenced: {each.why}"
         for each in reversed(after.status.fencing)
-        if each.why and each.asked >= before.at and each.target not in lost
+        if each.why and not each.cancelled and each.asked >= before.at and each.target not in lost
     ]
 
 

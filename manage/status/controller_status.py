@@ -82,7 +82,7 @@ def fencing_views(records: tuple[FenceRecord, ...]) -> list[FencingView]:
     return [
         FencingView(
             r.target, r.action, r.state, r.origin, r.executed_by, r.client, r.device, r.reason, r.completed_at,
-            r.asked_at, r.why,
+            r.asked_at, r.why, r.cancelled,
         )
         for r in records
     ]  # fmt: skip

@@ -31,7 +31,7 @@ def failed_attempts(records: list[FencingView]) -> list[Attempts]:
         target = record.target.lower()
         if record.has_fenced:
             fenced.add(target)
-        if not record.state.failed:
+        if not record.state.failed or record.cancelled:
             continue
         known = found.get((target, record.action))
         if known is None:

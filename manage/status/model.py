@@ -349,6 +349,8 @@ class FencingView(Struct):
     """When the action was requested, or 0 if that is unknown."""
     why: str = ""
     """The cluster's reason for the fencing. Empty if a user requested it or the reason is unknown."""
+    cancelled: bool = False
+    """Whether the state is `failed` only because the fencing was no longer needed."""
 
     @property
     def has_fenced(self) -> bool:

@@ -12,7 +12,6 @@ from stonith.events import (
     ExecutorLost,
     FenceConfirmed,
     FencedAlive,
-    FenceRequested,
     FencerMembers,
     FencingDone,
     HistoryCleaned,
@@ -222,28 +221,6 @@ def test_a_delay_passes_before_the_agent_runs() -> None:
     assert bench.run().action == "off"
 
 
-@pytest.mark.parametrize("exit_code", [0, 1, 2])
-def test_two_node_delay_ends_immediately_if_the_target_is_off(exit_code: int) -> None:
-    bench = Bench()
-    bench.configure(static("ipmi"))
-    bench.give(FenceRequested(1, "n2", "off", 60_000, "crmd", WALL, head_start_ms=5000))
-    assert (bench.run().action, SetTimer("fence:delay:1", Milliseconds(6000)) in bench.out) == ("status", True)
-    bench.answer(exit_code)
-    if exit_code != 2:
-        assert not bench.runs()
-        bench.give(TimerFired("fence:delay:1"))
-    assert bench.run().action == "off"
-    bench.answer(0)
-    assert bench.done()[0].ok
-
-
-def test_device_delay_replaces_the_two_node_delay() -> None:
-    bench = Bench()
-    bench.configure(static("ipmi", pcmk_delay_base="0s"))
-    bench.give(FenceRequested(1, "n2", "off", 60_000, "crmd", WALL, head_start_ms=5000))
-    assert bench.run().action == "off"
-
-
 def test_the_delay_of_a_later_level_passes_before_that_level() -> None:
     bench = Bench()
     levels = (TopologyLevel("n2", 1, ("ipmi",)), TopologyLevel("n2", 2, ("pdu",)))
@@ -256,17 +233,6 @@ def test_the_delay_of_a_later_level_passes_before_that_level() -> None:
     assert (bench.run().device, bench.run().action) == ("pdu", "off")
     bench.answer(0)
     assert bench.done()[0].device == "pdu"
-
-
-@pytest.mark.parametrize(
-    ("delay", "first"), [({}, ("ipmi", "status")), ({"pcmk_delay_base": "5s"}, ("kdump", "off"))], ids=["none", "own"]
-)
-def test_two_node_delay_uses_the_device_after_a_passive_one(delay, first) -> None:
-    bench = Bench()
-    levels = (TopologyLevel("n2", 1, ("kdump",)), TopologyLevel("n2", 2, ("ipmi",)))
-    bench.configure(Device("kdump", "fence_kdump", {"pcmk_host_list": "n2"}), static("ipmi", **delay), levels=levels)
-    bench.give(FenceRequested(1, "n2", "off", 60_000, "crmd", WALL, head_start_ms=5000))
-    assert (bench.run().device, bench.run().action) == first
 
 
 def test_missing_devices_are_given_as_the_reason() -> None:

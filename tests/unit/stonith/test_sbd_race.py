@@ -4,15 +4,14 @@ import pytest
 
 from ipc.timers import SetTimer, TimerFired
 from stonith.device import Device
-from stonith.events import FenceRequested
+from stonith.events import FenceRequested, Race
 from tests.unit.stonith.bench import WALL, Bench
 
 
 def reading_own_slot() -> Bench:
     bench = Bench()
     bench.configure(Device("sbd", "fence_sbd", {"pcmk_host_list": "n1 n2"}))
-    bench.give(FenceRequested(1, "n2", "reboot", 60_000, "crmd", WALL, head_start_ms=5000))
-    bench.answer(0)
+    bench.give(FenceRequested(1, "n2", "reboot", 60_000, "crmd", WALL, race=Race(3000, 1500, runs_more=False)))
     bench.give(TimerFired("fence:delay:1"))
     assert (bench.run().action, bench.run().parameters["port"]) == ("status", "n1")
     return bench

@@ -4,8 +4,9 @@ import pytest
 
 from stonith.device import Device, TopologyLevel
 from stonith.events import DevicesChanged
+from stonith.fence_race import race_delay_ms
 from stonith.sbd import start_delay_of
-from stonith.timeline import Layout, Timeline, race_delay_ms
+from stonith.timeline import Layout, Timeline
 
 PAIR, TRIO, WITH_QUORUM_DEVICE = Layout(3000, True), Layout(3000, False), Layout(6600, False, 30_000)
 BMC, KDUMP = Device("bmc", "fence_ipmilan", {}), Device("kdump", "fence_kdump", {"timeout": "10"})
@@ -23,7 +24,10 @@ def timeline(layout, *devices, priority_s=0, msgwait_s=30, watchdog_ms=0):
 
 def expected_s(times, *, wins_race=True, last_ms=0):
     has_priority = bool(times.priority_delay_ms)
-    return times.expected_ms("n1", has_priority=has_priority, wins_race=wins_race, answer_ms=0, last_ms=last_ms) / 1000
+    return (
+        times.expected_ms("n1", "n2", has_priority=has_priority, wins_race=wins_race, answer_ms=0, last_ms=last_ms)
+        / 1000
+    )
 
 
 @pytest.mark.parametrize(
@@ -41,7 +45,7 @@ def expected_s(times, *, wins_race=True, last_ms=0):
     ],
 )
 def test_start_delay_and_estimate(times, start_delay_s, fencing_s):
-    assert (times.start_delay_s(["n1"]), expected_s(times)) == (start_delay_s, fencing_s)
+    assert (times.start_delay_s(["n1", "n2"]), expected_s(times)) == (start_delay_s, fencing_s)
 
 
 def test_loser_of_a_race_is_fenced_without_delay():

@@ -108,7 +108,7 @@ def test_wait_accumulates_while_the_same_majority_persists() -> None:
     assert seen.excluded_since("e") == 300, "c was elsewhere in between, perhaps with e"
     install(400, 2, view(5, "a", "b"), "c")
     assert seen.excluded_since("e") is None, "no majority"
-    seen.lost()
+    seen.lost(Milliseconds(0))
     assert seen.excluded_since("e") is None
 
 
