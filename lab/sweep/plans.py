@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from hashlib import blake2b
 from itertools import product
 from typing import NamedTuple
 
+from heartbeat.config.initial_timeouts import TOLERATED_FAULT_MS
 from lab.sweep.outage_faults import OUTAGES
 from lab.sweep.outage_setups import LAYOUTS, TIMEOUTS, OutageSetup
 from lab.sweep.setups import IDLE, KINDS, Setup
@@ -144,7 +145,12 @@ _FINDINGS = (
     "primitive idle erase-node restart",
     "primitive idle erase-node relocate",
 )
-_SECONDS = (*(quarters / 4 for quarters in range(1, 161)), 60, 90, 200, 1000)
+_OUTAGES = [(OutageSetup(*words), fault) for words in product(LAYOUTS, ("", "corosync"), TIMEOUTS) for fault in OUTAGES]
+_MAIN_FAULT = {"three": "staggered", "arbiter": "link", "sbd": "storage-all", "remote": "link"}
+_STRIDE = 31
+"""`durations` takes one in this many durations of the other faults, with a different offset for each."""
+_QUARTER_SECONDS = tuple(quarters / 4 for quarters in range(1, 161))
+_LONG_SECONDS = (60, 90, 200, 1000)
 """The longest durations exceed `fencing-timeout`, `initdead` and `fencing-max-attempts` failed attempts."""
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 
@@ -187,13 +193,22 @@ def verdicts() -> list[Sequence]:
 
 
 def durations() -> list[Sequence]:
-    """Return each fault with every duration, for each layout, stack and set of timeouts."""
-    return [
-        Sequence(OutageSetup(layout, stack, timeouts), (fault, f"{seconds:g}"))
-        for layout, stack, timeouts in product(LAYOUTS, ("", "corosync"), TIMEOUTS)
-        for fault in OUTAGES
-        for seconds in _SECONDS
-    ]
+    """Return every duration of each fault on a pair and of each layout's main faults, and a selection of the others."""
+    found = []
+    for number, (setup, fault) in enumerate(_OUTAGES):
+        is_main = setup.label == "pair" or fault in ("switch", _MAIN_FAULT.get(setup.label))
+        selection = {*_QUARTER_SECONDS[number % _STRIDE :: _STRIDE], TOLERATED_FAULT_MS / 1000, _LONG_SECONDS[1]}
+        found += _lasting(setup, fault, _QUARTER_SECONDS + _LONG_SECONDS if is_main else sorted(selection))
+    return found
+
+
+def all_durations() -> list[Sequence]:
+    """Return every duration of each fault, for each layout, stack and set of timeouts."""
+    return [each for setup, fault in _OUTAGES for each in _lasting(setup, fault, _QUARTER_SECONDS + _LONG_SECONDS)]
+
+
+def _lasting(setup: OutageSetup, fault: str, seconds: Iterable[float]) -> list[Sequence]:
+    return [Sequence(setup, (fault, f"{each:g}")) for each in seconds]
 
 
 def findings() -> list[Sequence]:
@@ -218,5 +233,6 @@ def shuffled(sequence: Sequence) -> bytes:
 
 
 PLANS: dict[str, Callable[[], list[Sequence]]] = {
-    plan.__name__: plan for plan in (pairs, exhaustive, suspended, verdicts, durations, findings, sample)
+    plan.__name__.replace("_", "-"): plan
+    for plan in (pairs, exhaustive, suspended, verdicts, durations, all_durations, findings, sample)
 }
