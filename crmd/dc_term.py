@@ -48,6 +48,7 @@ from crmd.dc.outbox import (
     TakeRole,
     Write,
 )
+from crmd.dc.probe_retries import DEFERRED_PROBE_TIMER
 from crmd.dc.remote.nodes import REMOTE_TIMER
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
@@ -423,6 +424,8 @@ class DcTerm:
             dc.retry()
         elif kind == WITHHELD_TIMER:
             dc.retry_withheld(now)
+        elif kind == DEFERRED_PROBE_TIMER:
+            dc.execution.request_scheduler_run(now)
         elif kind == ARRIVED_TIMER:
             dc.execution.results.process_batch(now)
         elif kind == DAMPEN_TIMER:

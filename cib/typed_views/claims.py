@@ -51,6 +51,8 @@ class Claim(msgspec.Struct, frozen=True):
     """The reason why the claim is also stored in the configuration: `LEFT`, `UNREACHABLE` or none."""
     abandoned: bool = False
     """Whether an administrator has cleaned up the deleted resource, so that the cluster does not stop it."""
+    doubtful: bool = False
+    """Whether the only evidence is an inconclusive probe that the DC is still repeating."""
 
     @property
     def key(self) -> ClaimKey:
@@ -79,6 +81,7 @@ class Claim(msgspec.Struct, frozen=True):
             "launcher": self.launcher,
             "saved": self.saved,
             "abandoned": "true" if self.abandoned else "",
+            "doubtful": "true" if self.doubtful else "",
         }
         return {name: value for name, value in values.items() if value}
 
@@ -139,4 +142,5 @@ def _claim(values: Mapping[str, str]) -> Claim:
         launcher=values.get("launcher", ""),
         saved=values.get("saved", ""),
         abandoned="abandoned" in values,
+        doubtful="doubtful" in values,
     )

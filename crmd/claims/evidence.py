@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from cib.typed_views.claims import Claim
 from crmd.claims.identity import identity_of, parameters_digest, with_parameters, with_unknown_parameters
+from crmd.recorded.inconclusive_probes import is_deferred, is_inconclusive_self_probe, is_tolerated
 from crmd.recorded.operation_history import NOT_KEPT
 from crmd.recorded.remote_connection_results import CONNECTION
 from lrmd.action_types import (
@@ -39,7 +40,7 @@ def after_request(claim: Claim | None, node: str, operation: Operation, traits: 
     """Return the claim that must exist before an activating operation runs."""
     if claim is None or operation.action == "start":
         claim = with_parameters(claim or Claim(node, operation.resource), operation, traits)
-    return replace(claim, promoted=claim.promoted or operation.action == "promote", abandoned=False)
+    return replace(claim, promoted=claim.promoted or operation.action == "promote", abandoned=False, doubtful=False)
 
 
 def after_result(claim: Claim | None, node: str, result: Finished) -> Claim | None:
@@ -47,6 +48,12 @@ def after_result(claim: Claim | None, node: str, result: Finished) -> Claim | No
     operation = result.operation
     if operation.action in NOT_KEPT or result.status in (OperationStatus.CANCELLED, OperationStatus.NOT_INSTALLED):
         return claim  # The agent did not run.
+    if claim is not None and (is_tolerated(result) or is_inconclusive_self_probe(result)):
+        return replace(claim, doubtful=claim.doubtful or is_deferred(result))
+    if is_tolerated(result):
+        may_be_promoted = "CRM_meta_promoted_max" in operation.meta
+        claim = Claim(node, operation.resource, promoted=may_be_promoted, doubtful=True)
+        return with_parameters(claim, operation, result.traits)
     if operation.interval_ms and claim is not None and claim.parameters not in ("", parameters_digest(operation)):
         return claim  # The monitor has new parameters, and did not examine the claimed instance.
     if _proves_absence(result) and not announces_migration(operation):
@@ -56,12 +63,13 @@ def after_result(claim: Claim | None, node: str, result: Finished) -> Claim | No
         return None
     if claim is None or operation.action in STARTS or (is_active and _shows_parameters(operation, claim)):
         claim = with_parameters(claim or Claim(node, operation.resource), operation, result.traits)
-    return replace(claim, promoted=_is_promoted(result, was_promoted=claim.promoted), abandoned=False)
+    return replace(claim, promoted=_is_promoted(result, was_promoted=claim.promoted), abandoned=False, doubtful=False)
 
 
 def after_report(claim: Claim | None, node: str, state: ResourceState, *, is_active: bool) -> Claim | None:
     """Return a resource's claim according to its executor. `is_active` is the entry in the executor's registry."""
-    if not is_active and not state.recurring and not any(map(_is_skipped_probe, state.history)):
+    is_unprobed = any(_is_skipped_probe(each) or is_tolerated(each) for each in state.history)
+    if not is_active and not state.recurring and not is_unprobed:
         return None
     agent = state.agent
     registered = claim or with_unknown_parameters(

@@ -67,7 +67,7 @@ def save(document: Document, wanted: list[Claim]) -> list[Request]:
 
 def placeholder(node_id: str, claim: Claim | None) -> list[Request]:
     """Return the request that shows a claim to the scheduler, in place of an erased operation history."""
-    if claim is None or claim.abandoned or not claim.type:
+    if claim is None or claim.abandoned or claim.doubtful or not claim.type:
         return []
     resource = HistoryResource(claim.resource, claim.standard, claim.provider, claim.type)
     return [record_last_role(node_id, resource, claim.role)]

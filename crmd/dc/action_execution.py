@@ -31,13 +31,14 @@ from crmd.dc.join import Join
 from crmd.dc.operations_of_previous_dc import InheritedOperations
 from crmd.dc.outbox import ActionWritten, ClaimsSaved, ClaimsWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import InFlightOperation, under_way_since
+from crmd.dc.probe_retries import ProbeRetries
 from crmd.dc.remote import bundle_node_mapping
 from crmd.dc.remote.action_routing import Routes
 from crmd.dc.remote.bundle_node_mapping import NodeReport
 from crmd.dc.remote.session import LinkLost
 from crmd.dc.remote.transition_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
 from crmd.dc.reprobing import Reprobing
-from crmd.dc.result_classification import FailureOffsets, Judgement, describe_result, is_inconclusive_probe, judge
+from crmd.dc.result_classification import FailureOffsets, Judgement, describe_result, judge
 from crmd.dc.results import ResultIntake
 from crmd.dc.start_states import StartStates
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
@@ -61,6 +62,7 @@ from crmd.peer_messages import (
 from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.graph_filters import without
+from crmd.recorded.inconclusive_probes import is_inconclusive_probe, is_tolerated
 from crmd.recorded.remote_node_states import Container
 from crmd.recorded.resource_cleanup import allow_start_retry, clear_last_failure, delete_resource_state
 from crmd.recorded.transition_actions import (
@@ -146,6 +148,7 @@ class Execution:
         self._gate = Gate(ledger, cib, routes.accepts_requests)
         self.claims = ClaimUpkeep(outbox, me, cib, join, routes, ledger)
         self.reprobing = Reprobing(outbox, cib, routes, ledger, self.claims, self.stamp)
+        self.probe_retries = ProbeRetries(outbox, cib, ledger, self.reprobing)
         self.blocked = BlockedActions(outbox, cib, routes, ledger, self.reprobing)
         self._replan = ""
         """The reason why the results that are being written must abort the transition, if any."""
@@ -500,13 +503,13 @@ class Execution:
         for transition in self._open:
             transition.claims_changed(purpose.changed, now)
         self._process_effects(now)
-        if not self.blocked.claims.isdisjoint(purpose.changed):
+        if not self.blocked.claims.isdisjoint(purpose.changed) or self.probe_retries.needs_review:
             self.request_scheduler_run(now)
 
     # Executing actions
 
     def run_outside_transition(self, node: str, operation: Operation, now: Milliseconds) -> None:
-        """Request an operation while the cluster is idle. Its resource is not scheduled until the operation ends."""
+        """Request an operation outside a transition. Its resource is not scheduled until the operation ends."""
         self._adopted.add(node, (InFlightOperation(node, operation, now),), now)
         self.routes.send(node, Order(self.stamp(), operation))
         self.request_scheduler_run(now)  # The DC is no longer idle.
@@ -539,7 +542,7 @@ class Execution:
             self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
         else:
             self._log_request(action, key, node)
-            order = Order(stamp, operation_of(action, key))
+            order = Order(stamp, self.probe_retries.mark(node, operation_of(action, key), self.graph, now))
             has_claim = self.ledger.unanswered.get((node, order.operation.resource)) == key
             (self.claims.send_after_write if has_claim else self.routes.send)(node, order)
 
@@ -691,6 +694,10 @@ class Execution:
         if reason := self._replan:
             self._replan = ""
             self.abort(reason, now)
+        if (retry := self.probe_retries.after_result(node, result, now)) and self.routes.accepts_requests(node):
+            self.run_outside_transition(node, retry, now)
+            if judgement.action is None:
+                return
         if judgement.verdict == "known":
             return
         transition = self._transition_for_result(result)
@@ -698,7 +705,8 @@ class Execution:
             transition.confirm(judgement.action, now)
             self._process_effects(now)
             return
-        follows = _UNANSWERED_PROBE.format(operation.resource, node) if is_inconclusive_probe(result) else ""
+        is_failed_probe = is_inconclusive_probe(result) and not is_tolerated(result)
+        follows = _UNANSWERED_PROBE.format(operation.resource, node) if is_failed_probe else ""
         level: Literal["warning", "info"] = "warning" if judgement.count or follows else "info"
         self._outbox.note(
             level,

@@ -16,6 +16,7 @@ from crmd.dc.reprobing import Reprobing
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.missing_secrets import fail_skipped_probe
 from crmd.recorded.operation_history import may_run, runs
+from crmd.recorded.transition_actions import meta
 from ipc.status_notices import CLAIM, Notices, Topic
 from pengine.graph import Action
 
@@ -47,7 +48,12 @@ class BlockedActions:
             name = action.resource.id if action.resource else key[1]  # A guest node's fencing has no resource.
             self.claims.add(key)
             claim, is_reachable = self._ledger.get(*key), self._routes.accepts_requests(key[0])
-            if claim is None or (is_reachable and self._probe(claim, name, is_busy=is_busy)):
+            if claim is not None and claim.doubtful and not meta(action, "migrate_target"):
+                # The service is down, so the deferred probe must now answer or fail.
+                self._ledger.put(replace(claim, doubtful=False))
+                self._reprobing.request(*key)
+                again = True
+            elif claim is None or (is_reachable and self._probe(claim, name, is_busy=is_busy)):
                 again = True
             elif not (is_reachable and is_busy):
                 waiting.setdefault(claim.node, []).append((base_name(name), claim))

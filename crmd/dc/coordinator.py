@@ -561,6 +561,7 @@ class Coordinator:
             return
         if self.register.restore_erased(self._left):
             return
+        self.execution.probe_retries.review(now)
         if self.execution.claims.review(self._left, may_write_configuration=self._quorum.config_writes):
             return
         if self.execution.reprobing.erase_due(self.execution.busy_resources or ()):
@@ -619,6 +620,7 @@ class Coordinator:
         """The DC's notices for the cluster status."""
         notices = {text: self._topics.get(text, OTHER) for text in (*self._notes, *self._plans)}
         notices |= self.register.advice | self.remotes.advice | self.execution.loops | self.execution.blocked.notices
+        notices |= self.execution.probe_retries.notices
         if reason := self.execution.repetition.reason:
             notices[f"{reason[0].upper()}{reason[1:]}."] = Topic("repeating", self.execution.repetition.resources)
         return notices

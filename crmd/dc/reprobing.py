@@ -18,6 +18,7 @@ from crmd.dc.remote.action_routing import Routes
 from crmd.peer_messages import ForgetOrder
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.inconclusive_probes import is_tolerated
 from crmd.recorded.live_migrations import may_arrive
 from lrmd.messages import AgentName, Finished, OrderStamp
 from pengine.graph import Busy, Suspended
@@ -49,10 +50,20 @@ class Reprobing:
         """By node, the resources to probe as soon as the node accepts requests."""
         self._failures: dict[ClaimKey, list[Request]] = {}
         """The requests that restore the last failures of stopped resources after their probes."""
+        self._repeated: set[ClaimKey] = set()
+        self._cleaned_up: set[ClaimKey] = set()
 
     def request(self, node: str, resource: str) -> None:
         """Have a resource probed on a node in the next transition."""
         self._due.setdefault(node, {})[resource] = None
+
+    def is_repeated(self, key: ClaimKey) -> bool:
+        """Return whether the DC has erased a history, and still waits for the probe's answer."""
+        return key in self._repeated
+
+    def follows_cleanup(self, key: ClaimKey) -> bool:
+        """Return whether an administrator has erased a history, and the probe has not answered yet."""
+        return key in self._cleaned_up
 
     def is_due(self, node: str) -> bool:
         """Return whether probes are waiting for a node to accept requests."""
@@ -99,11 +110,12 @@ class Reprobing:
         history, agent = cib.history(node, name), recorded_agent(cib.document, cib.id_of(node), name)
         if agent is None or not history or may_arrive(history) or not needs_claims(AgentName(*agent)):
             return []
+        self._repeated.add((node, name))
         entry = f"{name}_last_failure_0"
         has_failed = any(each.entry == entry and (each.operation != "monitor" or each.interval_ms) for each in history)
         if has_failed and claim is None:
             self._failures[node, name] = copy_history_entry(cib.document, cib.id_of(node), name, entry)
-        else:
+        elif claim is None or not claim.doubtful:
             self._routes.send(node, ForgetOrder(self._stamp(), _KEY, name))
         return [
             *cib.delete_resource_history(node, name),
@@ -113,9 +125,15 @@ class Reprobing:
 
     def restored_failure(self, node: str, result: Finished) -> list[Request]:
         """Return the requests that restore an erased failure, if the result shows the resource as still stopped."""
-        requests = self._failures.pop((node, result.operation.resource), [])
+        if is_tolerated(result):
+            return []
+        key = (node, result.operation.resource)
+        self._repeated.discard(key)
+        self._cleaned_up.discard(key)
+        requests = self._failures.pop(key, [])
         return requests if result.says_stopped else []
 
     def cleaned_up(self, node: str, resource: str) -> None:
         """Drop an erased failure that an administrator has cleaned up before the probe."""
         self._failures.pop((node, resource), None)
+        self._cleaned_up.add((node, resource))

@@ -9,15 +9,13 @@ import msgspec
 from cib.status import recorded_task
 from cib.values.scalars import INFINITY, parse_score
 from crmd.dc.transition import Progress, Transition
+from crmd.recorded.inconclusive_probes import is_tolerated
 from crmd.recorded.operation_history import NOT_KEPT
 from crmd.recorded.transition_actions import TransitionKey, meta
-from lrmd.action_types import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
 
 DONE = OperationStatus.DONE
 _MEANINGS = {int(code): code.name.lower().replace("_", " ") for code in OcfExit} | {int(OcfExit.GENERIC): "error"}
-_ANSWERS = (0, 2, 5, 7, 8, 190, 191)
-"""The exit codes of a conclusive probe. Invalid parameters or missing software mean that the resource is stopped."""
 
 
 class Judgement(msgspec.Struct, frozen=True):
@@ -64,7 +62,7 @@ def judge(result: Finished, transition: Transition | None, uuid: str, offsets: F
         return Judgement(None, "known" if good else "unexpected", "" if good else failure_value(result, offsets))
     if good:
         return Judgement(action.id, "expected", "")
-    ignored = meta(action, "on_fail") == "ignore"
+    ignored = meta(action, "on_fail") == "ignore" and not is_tolerated(result)
     if ignored:
         return Judgement(action.id, "expected", failure_value(result, offsets))
     return Judgement(action.id, "failed", failure_value(result, offsets))
@@ -77,16 +75,6 @@ def describe_result(result: Finished) -> str:
     else:
         ended = f"returned {result.exit_code} ({_MEANINGS.get(result.exit_code, 'not an OCF exit code')})"
     return f"{ended}: {result.exit_reason}" if result.exit_reason else ended
-
-
-def is_inconclusive_probe(result: Finished) -> bool:
-    """Return whether a probe was inconclusive. The scheduler then treats the resource as active and failed."""
-    return (
-        is_probe(result.operation)
-        and result.exit_code != OcfExit.UNKNOWN
-        and result.status in (DONE, OperationStatus.TIMEOUT, OperationStatus.ERROR)
-        and (result.status is not DONE or result.exit_code not in _ANSWERS)
-    )
 
 
 def failure_value(result: Finished, offsets: FailureOffsets) -> str:

@@ -18,6 +18,7 @@ from crmd.dc.result_classification import Judgement
 from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.inconclusive_probes import is_inconclusive_self_probe
 from crmd.recorded.operation_history import (
     history_slot,
     is_superseded,
@@ -26,7 +27,7 @@ from crmd.recorded.operation_history import (
     single_results,
     unknown_resources,
 )
-from crmd.recorded.resource_cleanup import reset_start_retries
+from crmd.recorded.resource_cleanup import is_configured, reset_start_retries
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
 from lrmd.messages import Finished, ResourceTable
@@ -114,6 +115,8 @@ class ResultIntake:
             result
             for result in results
             if (node, result_key(result)) not in self._past
+            # The DC probes a configured resource itself, and decides whether that probe is retried.
+            and not (is_inconclusive_self_probe(result) and is_configured(self._cib, result.operation.resource))
             and not self._cib.is_recorded(node, result)
             and not is_superseded(result, self._cib.history(node, result.operation.resource))
         )

@@ -47,6 +47,7 @@ from cib.values.parameter_digests import operation_digest, restart_digest, secur
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
 from crmd.recorded import live_migrations, other_cluster_manager
+from crmd.recorded.inconclusive_probes import is_deferred, leaves_state_unknown
 from crmd.recorded.legacy_records import LeftResource, LeftRunningMark, marks, to_text
 from crmd.recorded.node_ids import NodeNumbers
 from crmd.recorded.operation_history import kept
@@ -54,7 +55,7 @@ from crmd.recorded.property_rules import PropertyRules
 from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
 from lrmd.action_types import CHANGES_STATE
-from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceTable
+from lrmd.messages import AgentTraits, Finished, Operation, OperationStatus, ResourceTable
 from pengine.graph import MAY_ARRIVE_FROM
 
 _WATCHDOG = "have-watchdog"
@@ -219,7 +220,7 @@ class CibView:
         """Return whether a node's operation history in the CIB contains exactly this result."""
         return any(
             (entry.call_id, entry.rc, entry.status, entry.last_rc_change)
-            == (result.call_id, result.exit_code, int(result.status), result.changed_at)
+            == (result.call_id, result.exit_code, _recorded_status(result), result.changed_at)
             for entry in self.history(name, result.operation.resource)
         )
 
@@ -243,10 +244,10 @@ class CibView:
 
         If the executor died during the operation, the resource's state is unknown. The requests then erase the
         resource's history, so that the scheduler probes it. An interrupted stop is therefore not a failed stop, and
-        does not cause fencing.
+        does not cause fencing. The same applies to an inconclusive probe that is retried.
         """
         resource = result.operation.resource
-        if result.exit_code == OcfExit.UNKNOWN:
+        if leaves_state_unknown(result):
             newest = self.newest_call_id(name, resource)
             if newest > result.call_id:
                 return []
@@ -628,6 +629,10 @@ def _resource(result: Finished) -> status.HistoryResource:
     return status.HistoryResource(operation.resource, agent.standard, agent.provider, agent.type, launcher)
 
 
+def _recorded_status(result: Finished) -> int:
+    return int(OperationStatus.CANCELLED if is_deferred(result) else result.status)
+
+
 def _record(name: str, result: Finished) -> status.OperationRecord:
     operation = result.operation
     attributes = {**operation.parameters, **operation.meta}
@@ -640,7 +645,7 @@ def _record(name: str, result: Finished) -> status.OperationRecord:
         interval_ms=interval_ms,
         transition_key=operation.transition_key,
         rc=result.exit_code,
-        status=int(result.status),
+        status=_recorded_status(result),
         call_id=result.call_id,
         node=name,
         exit_reason=result.exit_reason,

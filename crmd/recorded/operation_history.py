@@ -5,6 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.typed_views.status_view import HistoryEntryView
+from crmd.recorded.inconclusive_probes import (
+    is_deferred,
+    is_inconclusive_self_probe,
+    is_tolerated,
+    leaves_state_unknown,
+)
 from crmd.recorded.live_migrations import without_finished_migrations
 from lrmd.action_types import RELOAD_SERVICE, is_expected
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
@@ -19,8 +25,13 @@ NOT_KEPT = ("notify", "meta-data", "validate-all", RELOAD_SERVICE)
 
 def kept(state: ResourceState) -> tuple[Finished, ...]:
     """Return the executor's results for a resource that belong in the CIB, oldest first."""
-    results = (result for result in state.history if result.operation.action not in NOT_KEPT)
-    return without_finished_migrations(sorted(results, key=lambda result: result.call_id))
+    results = [result for result in state.history if result.operation.action not in NOT_KEPT]
+    results.sort(key=lambda result: result.call_id)
+    last = next((result for result in reversed(results) if not result.operation.interval_ms), None)
+    if last is not None and is_tolerated(last):
+        return (last,) if is_deferred(last) else ()
+    answers = [each for each in results if not (is_tolerated(each) or is_inconclusive_self_probe(each))]
+    return without_finished_migrations(answers)
 
 
 def history_slot(result: Finished) -> Place:
@@ -82,7 +93,7 @@ def recordable_results(results: tuple[Finished, ...], has_single: Callable[[str]
     for result in results:
         resource = result.operation.resource
         if not result.operation.interval_ms:
-            known[resource] = result.exit_code != OcfExit.UNKNOWN
+            known[resource] = not leaves_state_unknown(result)
         elif not known.setdefault(resource, has_single(resource)):
             continue
         placed.append(result)

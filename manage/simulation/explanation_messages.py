@@ -103,6 +103,10 @@ _OBSTACLES = {
         "the probe on {node} reported that it cannot run there{said}",
         "If it should run there, fix the cause, then probe it again [crm resource refresh|{subject}|{node}]",
     ),
+    "inconclusive-probe": (
+        "the probe on {node} was inconclusive, and is being repeated",
+        "Fix the cause, then wait or probe it again [crm resource refresh|{subject}|{node}]",
+    ),
     "stop-failure": (
         "it could not be stopped on {node}{said}",
         "Fix the cause, then clear the failure [crm resource cleanup|{subject}|{node}]",

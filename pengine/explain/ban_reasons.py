@@ -17,7 +17,17 @@ from pengine.working_set.constraint_types import Colocation, TicketConstraint
 from pengine.working_set.score_change_log import Contribution
 from pengine.working_set.ticket_expiry import expired_tickets
 
-_HISTORY = frozenset({"not-installed", "hard-error", "fatal-error", "stop-failure", "on-fail", "masked-probe-failure"})
+_HISTORY = frozenset(
+    {
+        "not-installed",
+        "hard-error",
+        "fatal-error",
+        "stop-failure",
+        "on-fail",
+        "masked-probe-failure",
+        "inconclusive-probe",
+    }
+)
 _CLUSTER_WIDE = frozenset({"target-role", "clone-max", "not-run"})
 """Bans that apply to all nodes. They are reported once, not per node."""
 STRUCTURAL = frozenset({"container", "remote", "bundle", "not-considered"})

@@ -89,6 +89,8 @@ class OperationReader:
         """Process the next history entry."""
         if entry.task not in _RELEVANT or entry.rc is None or not 0 <= entry.rc <= 255:
             return
+        if self.cluster.state.as_run and (entry.status, entry.task, entry.interval_ms) == (CANCELLED, "monitor", 0):
+            self._read_deferred_probe(entry)
         if entry.status is None or not PENDING <= entry.status <= NO_SECRETS or entry.status == CANCELLED:
             return
         self.rc, self.status, self.expected = entry.rc, entry.status, expected_rc(entry)
@@ -109,6 +111,17 @@ class OperationReader:
             self._succeed(entry, self.rc, False)
         else:
             self._fail(entry)
+
+    def _read_deferred_probe(self, entry: HistoryEntry) -> None:
+        """Keep a resource off a node where the DC is repeating an inconclusive probe (`crmd.dc.probe_retries`).
+
+        The probe's claim prevents a start elsewhere. A deleted resource cannot be probed again, so it is stopped.
+        """
+        if self.resource.removed:
+            self._set_active()
+        else:
+            self.resource.found.orig_role = STOPPED
+            ban(self.cluster, self._ban_target(), self.node, "inconclusive-probe", entry.id)
 
     def _ban_target(self) -> Resource:
         """Return the resource to ban from the node after a hard failure.

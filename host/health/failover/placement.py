@@ -19,7 +19,7 @@ from pengine.working_set.cluster_model import Cluster, Node, Resource
 _DELIBERATE = STRUCTURAL | {"not-allowed", "exclusive-discovery", "node", "location", "negative"}
 _KINDS = {
     **dict.fromkeys(("moved-away", "location", "negative"), "ban"),
-    **dict.fromkeys(("masked-probe-failure", "not-installed"), "probe"),
+    **dict.fromkeys(("masked-probe-failure", "inconclusive-probe", "not-installed"), "probe"),
     "health": "node",
 }
 

@@ -3,6 +3,7 @@
 import pytest
 
 from cib.property_requests import set_property
+from cib.requests import Request
 from crmd.messages import ApplyCib
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three
@@ -88,20 +89,17 @@ def test_controller_restart_needs_no_probe():
     ("result", "ended", "why"),
     [((0, 60_000), "ended with status 'timeout'", "timed out"), ((1, 10), "returned 1 (error)", "failed")],
 )
-def test_failed_probe_and_its_consequences_are_logged_before_any_stop(result, ended, why):
-    cluster = three(stonith=True)
-    other = without(cluster, "a")
-    stop(cluster, other)
-    (home,) = cluster.where("a")
+def test_failed_first_probe_and_its_consequences_are_logged_before_any_stop(result, ended, why):
+    cluster = running_cluster("n1", "n2", "n3", cib=cib(stonith=True))
+    home, other = "n2", "n3"
+    cluster.machines[home].resources.active["a"] = "started"
     cluster.results[other, "a", "monitor"] = result
     before = len(cluster.notes)
 
-    cluster.boot(other)
-    cluster.run(20)
-    cluster.install(*cluster.names)
+    cluster.ask("n1", ApplyCib(1, (Request("create", section="resources", xml=dummy("a").encode()),)))
     cluster.run_until(lambda: any(note.text == f"a_stop_0 on {home}" for _, _, note in cluster.notes[before:]))
 
-    told = {note.event: note for _, _, note in cluster.notes[before:]}
+    told = {note.event: note for _, _, note in cluster.notes[before:] if note.level != "info"}
     assert told["result.failed"].level == "warning"
     assert told["result.failed"].text.startswith(f"a_monitor_0 on {other} {ended}")
     assert f"the state of a on {other} is unknown, so it is treated as active there" in told["result.failed"].text
@@ -109,4 +107,4 @@ def test_failed_probe_and_its_consequences_are_logged_before_any_stop(result, en
     assert "it will be stopped on all of them and then started on one node" in told["transition.plan"].text
     cluster.results.clear()
     cluster.settle()
-    everything_runs_once(cluster)
+    everything_runs_once(cluster, "a")
