@@ -129,3 +129,5 @@ class Graph(msgspec.Struct, array_like=True):
     outside: tuple[Action, ...] = ()
     """Inputs that are not in the graph, so that their synapses never start. They are needed for the XML graph."""
     suspended: Suspended = Suspended()
+    blocked: frozenset[str] = frozenset()
+    """The IDs of the primitives that a failure has blocked, as with `on-fail=block`."""

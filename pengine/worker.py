@@ -25,7 +25,7 @@ from pengine.explain.service_availability import services
 from pengine.in_flight_action_filter import without_in_flight_conflicts
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import finish
-from pengine.status.cluster import read_cluster, suspended_in
+from pengine.status.cluster import blocked_in, read_cluster, suspended_in
 from pengine.transition.migration_announcements import (
     with_announcements,
     with_migration_sources,
@@ -157,7 +157,9 @@ class Worker:
         except CibError as error:
             return wire.Refused(request.request, f"cannot schedule this configuration: {error}", is_invalid=True)
         # The controller does not need the details of inputs that are not in the graph.
-        graph = msgspec.structs.replace(outcome.graph, outside=(), suspended=suspended_in(outcome.cluster))
+        graph = msgspec.structs.replace(
+            outcome.graph, outside=(), suspended=suspended_in(outcome.cluster), blocked=blocked_in(outcome.cluster)
+        )
         graph = with_announcements(
             without_in_flight_conflicts(graph, outcome.cluster, self._decisions.components, request.busy)
         )

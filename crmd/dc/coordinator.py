@@ -644,7 +644,7 @@ class Coordinator:
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.all_busy_excluded:
             return
-        if self.execution.reprobing.management_resumed(graph.suspended):
+        if self.execution.reprobing.management_resumed(graph.suspended, graph.blocked):
             return
         planned = graph
         graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)

@@ -20,6 +20,7 @@ from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.inconclusive_probes import is_tolerated
 from crmd.recorded.live_migrations import may_arrive
+from crmd.recorded.operation_history import ends_with_failure
 from lrmd.messages import AgentName, Finished, OrderStamp
 from pengine.graph import Busy, Suspended
 
@@ -46,6 +47,7 @@ class Reprobing:
         self._stamp = stamp
         self._suspended: Suspended | None = None
         """The unmanaged resources and nodes in the last scheduler result of this term."""
+        self._blocked: frozenset[str] = frozenset()
         self._due: dict[str, dict[str, None]] = {}
         """By node, the resources to probe as soon as the node accepts requests."""
         self._failures: dict[ClaimKey, list[Request]] = {}
@@ -69,8 +71,12 @@ class Reprobing:
         """Return whether probes are waiting for a node to accept requests."""
         return node in self._due
 
-    def management_resumed(self, suspended: Suspended) -> bool:
-        """Request probes for everything that was unmanaged and is not in `suspended`. Return whether there is any."""
+    def management_resumed(self, suspended: Suspended, blocked: frozenset[str]) -> bool:
+        """Request probes for everything that was unmanaged and is not in `suspended`. Return whether there is any.
+
+        `blocked` names the primitives that wait for a cleanup.
+        """
+        self._blocked = blocked
         stored = self._upkeep.suspended
         before, self._suspended = self._suspended or stored, suspended
         self._upkeep.set_suspended(Suspended(stored.resources | suspended.resources, stored.nodes | suspended.nodes))
@@ -99,11 +105,18 @@ class Reprobing:
             for name in self._due.pop(node):
                 if Busy(name, node) in busy:
                     self.request(node, name)
-                else:
+                elif not self._awaits_cleanup(node, name):
                     requests += self._erase(node, name)
         if requests:
             self._outbox.write(Upkeep("erase outdated histories"), requests)
         return bool(requests)
+
+    def _awaits_cleanup(self, node: str, name: str) -> bool:
+        """Return whether a history ends with a failure that blocks the resource, or may block it once it is managed."""
+        primitive = base_name(name)
+        suspended = self._suspended or self._upkeep.suspended
+        may_block = primitive in self._blocked or primitive in suspended.resources or node in suspended.nodes
+        return may_block and ends_with_failure(self._cib.history(node, name))
 
     def _erase(self, node: str, name: str) -> list[Request]:
         cib, claim = self._cib, self._ledger.get(node, name)

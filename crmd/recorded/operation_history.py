@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cib.status import is_recorded_failure
 from cib.typed_views.status_view import HistoryEntryView
 from crmd.recorded.inconclusive_probes import (
     is_deferred,
@@ -113,6 +114,13 @@ def runs(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Return whether a resource's last non-recurring result on a node shows it as running."""
     last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
     return last is not None and last.operation != "stop" and last.rc in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)
+
+
+def ends_with_failure(entries: tuple[HistoryEntryView, ...]) -> bool:
+    """Return whether a history has a failure that no start, stop or other non-recurring operation has followed."""
+    newest = max((each.call_id for each in entries if not each.interval_ms), default=0)
+    recent = (each for each in entries if each.call_id >= newest)
+    return any(is_recorded_failure(op.entry, op.operation, op.interval_ms, op.rc, op.status) for op in recent)
 
 
 def has_failed_stop(entries: tuple[HistoryEntryView, ...]) -> bool:

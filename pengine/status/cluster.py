@@ -69,6 +69,11 @@ def suspended_in(cluster: Cluster) -> Suspended:
     return Suspended(cluster.unmanaged, frozenset(nodes))
 
 
+def blocked_in(cluster: Cluster) -> frozenset[str]:
+    """Return the IDs of the primitives that a failure has blocked."""
+    return frozenset(each.base_id for each in cluster.by_id.values() if each.found.blocked)
+
+
 def _read_options(cluster: Cluster) -> None:
     state = cluster.state
     options = options_of(evaluate(state.options, cluster.context))

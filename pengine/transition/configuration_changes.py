@@ -156,7 +156,9 @@ def _check_entries(cluster: Cluster, resource: Resource, node: Node, entries: li
         if position < start_index:
             continue
         if entry.interval_ms and (resource.maintenance or node.maintenance):
-            _cancel(cluster, resource, node, entry, "maintenance mode")
+            # Cancelling a monitor erases its failure, which would lift the block.
+            if not (cluster.state.as_run and resource.found.blocked and _has_failed(entry, entries)):
+                _cancel(cluster, resource, node, entry, "maintenance mode")
             continue
         # A restart can be interrupted after the demote. That entry then records the parameters still in use.
         is_checked = entry.task in _CHECKED_ONCE or (entry.task == "demote" and cluster.state.as_run)
@@ -166,6 +168,10 @@ def _check_entries(cluster: Cluster, resource: Resource, node: Node, entries: li
             counted = failcount(cluster, resource, node, effective=True)
             if counted.count:
                 clear_failcount(cluster, resource, node, "action definition changed")
+
+
+def _has_failed(monitor: HistoryEntry, entries: list[HistoryEntry]) -> bool:
+    return any(each.call_id == monitor.call_id and each.id.endswith("_last_failure_0") for each in entries)
 
 
 def _cancel(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry, reason: str) -> None:

@@ -1,0 +1,54 @@
+"""A resource that `on-fail=block` has blocked stays blocked through maintenance, until a cleanup."""
+
+import pytest
+
+from cib.requests import Request
+from crmd.messages import CleanupResource, UpdateAttribute
+from tests.unit.crmd.stack import dummy, group
+from tests.unit.crmd.transitions.test_claim_ledger import ask, change, maintenance
+from tests.unit.crmd.transitions.test_probe_retries import assert_undisturbed, running
+
+
+def set_maintenance(cluster, scope, *, on):
+    value = str(on != (scope == "is-managed")).lower()
+    if scope == "cluster":
+        maintenance(cluster, value)
+    elif scope == "node":
+        ask(cluster, UpdateAttribute(1, "n3", "maintenance", value, "forever"))
+    else:
+        meta = f'<meta_attributes id="m"><nvpair id="v" name="{scope}" value="{value}"/></meta_attributes>'
+        change(cluster, Request("modify", section="resources", xml=group("service", meta).encode()))
+
+
+def blocked(failure):
+    if failure == "stop":
+        db = dummy("db", op='<op id="s" name="stop" interval="0" on-fail="block"/>')
+    else:
+        db = dummy("db").replace("timeout=", 'on-fail="block" timeout=')
+    cluster = running(group("service", db))
+    cluster.process_dies("n3", "db")
+    if failure != "crash":
+        cluster.results["n3", "db", failure] = (1, 10)
+    cluster.run(12_000)
+    cluster.results.clear()
+    cluster.trace.clear()
+    return cluster
+
+
+@pytest.mark.parametrize("failure", ["crash", "monitor", "stop"])
+@pytest.mark.parametrize("scopes", ["cluster", "node", "maintenance", "is-managed", "node cluster", "cluster node"])
+@pytest.mark.parametrize("dc_changes", [False, True])
+def test_only_a_cleanup_lifts_the_block(failure, scopes, dc_changes):
+    cluster = blocked(failure)
+    for scope in scopes.split():
+        set_maintenance(cluster, scope, on=True)
+    if dc_changes:
+        cluster.kill_controller("n1")
+        cluster.run(3000)
+    for scope in scopes.split():
+        set_maintenance(cluster, scope, on=False)
+    assert cluster.told("management.resumed")
+    assert_undisturbed(cluster)
+
+    ask(cluster, CleanupResource(2, "db"))
+    assert cluster.where("db") == ["n3"]
