@@ -12,7 +12,7 @@ from host.health.sbd_delay_checks import about_delays
 from host.sbd import changes, diskless, timing
 from manage.actions import sbd_checks
 from manage.actions.sbd import SbdDaemon, longest_wait
-from manage.actions.sbd_checks import FIX, about_reliability, headers_of
+from manage.actions.sbd_checks import FIX, about_reliability, about_storage_outages, headers_of
 from manage.actions.sbd_inspection import SbdNode, enabled_devices, inspect_members
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE, check_fencing_watchdogs
 from manage.cib_backend import Backend
@@ -26,7 +26,7 @@ from stonith.sbd import AGENT, SETTINGS, SHARED, START_DELAY, has_automatic_timi
 _DELAYS_NOT_RUN = "fencing.sbd-delays-not-run"
 ADVISORY = (
     sbd_checks.TIGHT_TIMEOUT, sbd_checks.OLD_DEFAULT, sbd_checks.UNLISTED, _DELAYS_NOT_RUN,
-    "fencing.sbd-slow", "fencing.sbd-start-delay",
+    "fencing.sbd-slow", "fencing.sbd-start-delay", sbd_checks.SINGLE_DISK, sbd_checks.MULTIPATH,
 )  # fmt: skip
 """The findings that do not fail `crm cluster health sbd`."""
 _DISABLED = Finding.of(
@@ -46,7 +46,8 @@ def with_sbd_findings(backend: Backend, others: list[Finding]) -> list[Finding]:
     findings = [each for each in about_sbd(document, nodes) if each.code != ignored]
     if any(each.level in (WRONG, UNSEEN) for each in findings):
         others = [each for each in others if each.code != "fencing.tested"]
-    return [*others, *(findings or [Finding.of(WELL, "fencing.sbd-ok", "sbd watches the fencing disks")])]
+    findings = findings or [Finding.of(WELL, "fencing.sbd-ok", "sbd watches the fencing disks")]
+    return [*others, *findings, *about_storage_outages(nodes)]
 
 
 def about_sbd(document: Document, nodes: Sequence[SbdNode]) -> Iterator[Finding]:
@@ -95,6 +96,7 @@ def _about_automatic_timing(document: Document, daemons: list[SbdDaemon], msgwai
 def sbd_subset(document: Document, nodes: Sequence[SbdNode]) -> Iterator[Finding]:
     """Yield `about_sbd`, and the findings of other checks that concern SBD."""
     yield from about_sbd(document, nodes)
+    yield from about_storage_outages(nodes)
     if not cluster_options(document).stonith_enabled:
         yield _DISABLED
     try:

@@ -1,4 +1,4 @@
-"""Checks whether SBD fencing would fail, or would report success for a node that keeps running. Pure.
+"""Checks whether SBD fencing would fail, report success for a node that keeps running, or reset healthy nodes. Pure.
 
 An SBD fence agent only writes to a disk and waits. A test of the agent therefore cannot detect these problems.
 """
@@ -24,6 +24,10 @@ FIX = advise("Correct the SBD settings", "crm cluster health", "sbd", "--fix")
 UNWATCHED, UNLISTED, MSGWAIT = "fencing.sbd-unwatched", "fencing.sbd-unlisted", "fencing.sbd-msgwait"
 AGENT_TIMEOUT, FENCING_TIMEOUT = "fencing.sbd-agent-timeout", "fencing.sbd-fencing-timeout"
 TIGHT_TIMEOUT, OLD_DEFAULT = "fencing.sbd-tight-timeout", "fencing.sbd-old-default"
+SINGLE_DISK = "fencing.sbd-single-disk"
+MULTIPATH = "fencing.sbd-multipath"
+_PATH_SWITCH_S = 5
+"""The time allowed for sbd to read the disk again after a multipath timeout."""
 
 
 def about_reliability(document: Document, nodes: Sequence[SbdNode]) -> Iterator[Finding]:
@@ -49,6 +53,36 @@ def about_reliability(document: Document, nodes: Sequence[SbdNode]) -> Iterator[
     if dumps_without_watchdog(document, nodes):
         summary = "fencing requests a crash dump, but crashdump-watchdog-timeout is not set"
         yield Finding.of(RISK, "fencing.sbd-crashdump", summary, remedy=FIX)
+
+
+def about_storage_outages(nodes: Sequence[SbdNode]) -> Iterator[Finding]:
+    """Yield the risks that a storage outage resets healthy nodes."""
+    headers = headers_of(nodes)
+    if not headers:
+        return
+    watchdog_s = min(header["watchdog"] for header in headers.values())
+    if any(len(each.daemon.disks) == 1 for each in nodes):
+        yield Finding.of(
+            RISK,
+            SINGLE_DISK,
+            "SBD has only one disk",
+            f"all nodes reset themselves if that disk is unavailable for {watchdog_s} s",
+            remedy=advise("Add two disks on independent storage with 'crm sbd device add'"),
+        )
+    slow = [each for each in nodes if max(each.multipath.values(), default=0) > watchdog_s]
+    if slow:
+        longest_s, setting = max((seconds, name) for each in slow for name, seconds in each.multipath.items())
+        yield Finding.of(
+            RISK,
+            MULTIPATH,
+            f"a storage path failover can reset {', '.join(each.daemon.node for each in slow)}",
+            f"multipath's {setting} is {longest_s} s, but the SBD watchdog timeout is {watchdog_s} s",
+            remedy=advise(
+                "Shorten the multipath timeout, or accept a slower failover",
+                "crm sbd configure",
+                f"watchdog-timeout={longest_s + _PATH_SWITCH_S}",
+            ),
+        )
 
 
 def headers_of(nodes: Sequence[SbdNode]) -> dict[str, dict[str, int]]:

@@ -15,6 +15,7 @@ from crmd.client import Client, ClientError
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
+from manage.actions.multipath import read_multipath_timeouts
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.actions.sbd import SbdDaemon, query_sbd_daemons, read_timeouts, read_uuids, watched_uuids
 from manage.actions.shared_disks import resolved
@@ -31,6 +32,8 @@ class SbdNode(msgspec.Struct, frozen=True):
     uuids: dict[str, str] = {}
     paths: dict[str, str] = {}
     """The disks' paths without symbolic links."""
+    multipath: dict[str, int] = {}
+    """The multipath timeouts in seconds, if a configured disk uses multipath."""
 
     def missing(self, wanted: Iterable[str], present: Iterable[str]) -> list[str]:
         """Return the `wanted` disks that are not `present` under any name."""
@@ -57,7 +60,8 @@ def read_disks(document: Document, daemons: Sequence[SbdDaemon]) -> list[SbdNode
         node, disks = daemon.node, [*named, *daemon.disks, *daemon.watched]
         uuids = {disk: read_uuids([node], disk)[node] for disk in daemon.disks}
         paths = dict(zip(disks, resolved(node, disks), strict=False))
-        return SbdNode(daemon, read_timeouts(node, daemon.disks), uuids, paths)
+        multipath = read_multipath_timeouts(node, daemon.disks)
+        return SbdNode(daemon, read_timeouts(node, daemon.disks), uuids, paths, multipath)
 
     return [SbdNode(each) if each.problem else read(each) for each in daemons]
 
@@ -87,4 +91,5 @@ def inspect_locally(client: Client, named: Sequence[str]) -> SbdNode:
     node, uuids = client.state().node, watched_uuids()
     daemon = query_sbd_daemons(["localhost"])[0] if os.path.exists(SETTINGS) else SbdDaemon(node, tuple(uuids))
     paths = {disk: os.path.realpath(disk) for disk in (*named, *daemon.disks, *daemon.watched)}
-    return SbdNode(msgspec.structs.replace(daemon, node=node), client.disks().sbd or {}, uuids, paths)
+    multipath = read_multipath_timeouts("localhost", daemon.disks)
+    return SbdNode(msgspec.structs.replace(daemon, node=node), client.disks().sbd or {}, uuids, paths, multipath)

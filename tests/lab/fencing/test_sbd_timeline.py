@@ -48,9 +48,9 @@ def test_health_warns_about_the_delays_of_version_1_and_its_advice_removes_them(
     pair.run("crm resource param fencing-sbd set pcmk_delay_max 30s; crm configure property priority-fencing-delay=60s")
     pair.settle()
     found = findings()
-    assert set(found) == {"fencing.sbd-ok", "fencing.sbd-slow", "fencing.sbd-start-delay"}
+    assert set(found) == {"fencing.sbd-ok", "fencing.sbd-single-disk", "fencing.sbd-slow", "fencing.sbd-start-delay"}
     assert "by up to 90 s" in pair.run("crm cluster health sbd")
     remedy = found["fencing.sbd-slow"]["remedy"]
     pair.run(" ".join([remedy["action"], *remedy["arguments"]]))
     pair.settle()
-    assert set(findings()) == {"fencing.sbd-ok"}
+    assert set(findings()) == {"fencing.sbd-ok", "fencing.sbd-single-disk"}

@@ -15,8 +15,8 @@ def sbd(make_nodes):
     return FakeSbd(make_nodes(*FENCING))
 
 
-def levels(nodes, prefix="fencing.sbd-"):
-    findings = examine(nodes.context().backend)[1]
+def levels(nodes, prefix="fencing.sbd-", ignored="fencing.sbd-single-disk"):
+    findings = [each for each in examine(nodes.context().backend)[1] if each.code != ignored]
     return {each.code.removeprefix(prefix): each.level for each in findings if each.code.startswith(prefix)}
 
 
@@ -80,3 +80,30 @@ def test_health_reports_an_old_corosync_transport(make_nodes, tmp_path, transpor
     text = with_value(node_list.new_conf("shop", "n1", ["10.0.0.1"]), "totem.transport", transport)
     (tmp_path / "corosync.conf").write_text(text)
     assert levels(nodes, "machines.corosync-transport") == expected
+
+
+def test_a_single_disk_is_a_risk_that_fails_no_check(sbd):
+    assert levels(sbd.nodes, ignored="") == {"ok": "well", "single-disk": "risk"}
+    result = sbd.nodes.crm("cluster health sbd")
+    assert not result.failed
+    assert "all nodes reset themselves if that disk is unavailable for 5 s" in result.err
+    sbd.nodes.succeeds("sbd device add /dev/two /dev/three -y")
+    assert levels(sbd.nodes, ignored="") == {"ok": "well"}
+
+
+@pytest.mark.parametrize(
+    ("retry", "warning", "advised_s"),
+    [('"queue"', "max_polling_interval is 20 s", 25), ("18", "no_path_retry * polling_interval is 90 s", 95)],
+)
+def test_longer_multipath_timeout_is_reported_until_the_advice_is_followed(sbd, retry, warning, advised_s):
+    defaults = "defaults {\n\tpolling_interval 5\n\tmax_polling_interval 20\n\tfast_io_fail_tmo 5\n}\n"
+    sbd.nodes.on("^multipathd", lambda _: f"{defaults}devices {{\n\tdevice {{\n\t\tno_path_retry {retry}\n\t}}\n}}\n")
+    assert "multipath" not in sbd.nodes.crm("cluster health sbd").err
+    sbd.nodes.on("^lsblk --inverse", lambda _: "part\nmpath\ndisk\ndisk\n")
+    result = sbd.nodes.crm("cluster health sbd")
+    advice = f"sbd configure watchdog-timeout={advised_s}"
+    assert not result.failed
+    assert warning in result.err
+    assert advice in result.err
+    sbd.nodes.succeeds(advice)
+    assert "multipath" not in sbd.nodes.crm("cluster health sbd").err
