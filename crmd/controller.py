@@ -110,6 +110,7 @@ from heartbeat.messages import (
     HeartbeatToController,
     Member,
     NodeList,
+    NodesAwaited,
     NodesEmptying,
     PeerProcess,
     QuorumChanged,
@@ -277,6 +278,7 @@ class Controller:
             dc.coordinator.join.waiting() if dc is not None else self._member.election.waits_for,
             dc.coordinator.advice if dc is not None else {},
         )
+        notices |= status_warnings.startup_notices(membership.startup_wait, membership.quorum)
         return notices | status_warnings.edit_notices(edits) if (edits := self.pending_edits) else notices
 
     def _all_support(self, ability: str) -> bool:
@@ -381,6 +383,8 @@ class Controller:
                 member.membership.draining, member.membership.stop_failed = nodes, stop_failed
                 if dc is not None:
                     dc.on_nodes_draining(nodes, now)
+            case NodesAwaited():
+                member.membership.startup_wait = message
             case SelfResets(nodes):
                 member.own_resets(nodes, now)
                 if dc is not None and nodes:

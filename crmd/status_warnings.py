@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.configuration import ClusterOptions
-from heartbeat.messages import ClusterSettings, Quorum
-from ipc.status_notices import CIB_EDIT, Notices, Topic
+from heartbeat.messages import ClusterSettings, NodesAwaited, Quorum
+from ipc.status_notices import CIB_EDIT, STARTUP_WAIT, Notices, Topic
 
 PENDING_EDITS = "#cib-xml-edits"
 """The private attribute with the number of a node's pending edits of cib.xml."""
@@ -75,6 +75,13 @@ def cluster_notices(
             "to change it anyway.",
         )
     return notices
+
+
+def startup_notices(wait: NodesAwaited, quorum: Quorum) -> Notices:
+    """Return the notice that a starting cluster is waiting for missing nodes, if it is."""
+    if quorum.quorate or not wait.nodes:
+        return {}
+    return {f"The cluster is {wait.text}.": Topic(STARTUP_WAIT, wait.nodes)}
 
 
 def edit_notices(nodes: Iterable[str]) -> Notices:

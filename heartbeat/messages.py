@@ -244,6 +244,18 @@ class SelfResets(msgspec.Struct, frozen=True, tag=True):
     nodes: tuple[SelfReset, ...]
 
 
+class NodesAwaited(msgspec.Struct, frozen=True, tag=True):
+    """Tells the controller, for display only, which nodes this starting node waits for until `initdead` expires."""
+
+    nodes: tuple[str, ...] = ()
+    initdead_ms: int = 0
+
+    @property
+    def text(self) -> str:
+        """A description of the wait."""
+        return f"waiting up to {self.initdead_ms / 1000:g} s (initdead) for {', '.join(self.nodes)} to start"
+
+
 class StopRequested(msgspec.Struct, frozen=True, tag=True):
     """The node was asked to stop. The controller must move its resources away and then reply with `StopReady`."""
 
@@ -258,6 +270,7 @@ HeartbeatToController = (
     | Delivered
     | PeerProcess
     | NodesEmptying
+    | NodesAwaited
     | SelfResets
     | SettingsChanged
     | LongPause

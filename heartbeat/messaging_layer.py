@@ -16,6 +16,7 @@ from heartbeat.messages import (
     ClusterSettings,
     LinkStatus,
     Member,
+    NodesAwaited,
     NodesEmptying,
     PeerProcess,
     PeerState,
@@ -94,6 +95,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._departed = Departed()
         self._draining = DrainingPeers()
         self._draining_reported = NodesEmptying(())
+        self._awaited_reported: tuple[str, ...] = ()
+        self._is_awaited_report_due = False
         self._promise = promise
         self._peer_promises = PeerPromises()
         self._resets_reported: tuple[SelfReset, ...] = ()
@@ -127,6 +130,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @abstractmethod
     def _voters(self) -> tuple[str, ...]:
         """The nodes that count towards quorum."""
+
+    @abstractmethod
+    def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
+        """Return the nodes for which this node waits until `initdead` expires."""
 
     @abstractmethod
     def _members_states(self) -> list[tuple[Member, PeerState]]:
@@ -226,6 +233,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the node's status for `heartbeat status`."""
         denied = [("admission", f"denied: {self._identity.objection}")] if self._identity.objection else []
+        wait = self._startup_wait(now)
+        startup = [("startup", wait.text)] if wait.nodes else []
         return Status(
             node=self._name,
             pid=pid,
@@ -234,7 +243,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             view=self.view,
             quorum=self.quorum,
             links=links,
-            processes=(*self._supervisor.processes, *self._engine_status(now), *denied),
+            processes=(*self._supervisor.processes, *self._engine_status(now), *startup, *denied),
             dc=self._dc,
             node_ids=self._settings.node_ids,
             deadtime_ms=self._settings.deadtime_ms,
@@ -315,6 +324,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     def _on_keepalive(self, message: StillHere) -> None:
         self._promise.wanted, self._dc = message.self_resets, message.dc
+        self._is_awaited_report_due = True
         members = self.view.names if self.view is not None and message.down else ()
         down = tuple(name for name in message.down if name not in members)
         self._admission.set_cluster_state(down, fencing=message.fencing)
@@ -424,6 +434,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if event.process == "lrmd":
             return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
         self._resets_reported = ()
+        self._awaited_reported = ()
         self._peer_states = dict(self._members_states())
         lost, lost_at = self._departed.lost(view)
         welcome = Welcome(
@@ -479,6 +490,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         effects = self._settle_promise(now) if self._lifecycle is Lifecycle.LIVING else []
         effects += self._confirm_identity()
         effects += self._notify_peer_states()
+        effects += self._notify_startup_wait(now)
         draining = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
         if draining != self._draining_reported:
             self._draining_reported = draining
@@ -487,6 +499,17 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             self._resets_reported = given
             effects.append(ToController(SelfResets(given)))
         return effects
+
+    def _notify_startup_wait(self, now: Milliseconds) -> list[LayerEffect]:
+        """Report a change of the awaited nodes. To limit the cost, check only once per keepalive of the controller."""
+        if not self._is_awaited_report_due:
+            return []
+        self._is_awaited_report_due = False
+        wait = self._startup_wait(now)
+        if wait.nodes == self._awaited_reported:
+            return []
+        self._awaited_reported = wait.nodes
+        return [ToController(wait)]
 
     def _notify_peer_states(self) -> list[LayerEffect]:
         """Notify the controller of changes in the other controllers' states. A new member is assumed to be up."""

@@ -31,6 +31,7 @@ from heartbeat.messages import (
     LinkStatus,
     Member,
     NodeList,
+    NodesAwaited,
     PeerState,
     Quorum,
     Reset,
@@ -244,6 +245,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the answer to StatusQuery, with the state of the arbiter."""
         return replace(super().status(pid, links, now), is_arbiter_silent=self._quorum_state.is_arbiter_silent(now))
+
+    def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
+        return NodesAwaited(self._membership.awaited, self._timing.initdead_ms)
 
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         return [*self._quorum_state.status(now)]

@@ -23,6 +23,8 @@ Notices = dict[str, Topic]
 OTHER = Topic()
 CLAIM = "claim"
 """The code of a notice that its subjects cannot start, because the service may still be active elsewhere."""
+STARTUP_WAIT = "startup-wait"
+"""The code of the notice that the cluster waits for the nodes in `subjects` until `initdead` expires."""
 CIB_EDIT = "cib-edit"
 """The code of a notice that cib.xml was edited on a running node, which is its subject."""
 

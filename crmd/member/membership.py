@@ -5,6 +5,7 @@ from __future__ import annotations
 from heartbeat.messages import (
     NO_QUORUM,
     ClusterSettings,
+    NodesAwaited,
     PeerState,
     Quorum,
     SelfReset,
@@ -36,6 +37,7 @@ class KnownMembership:
         self.draining: tuple[str, ...] = ()
         """The lost nodes that are still stopping their resources. See `crmd.dc.draining_nodes`."""
         self.stop_failed: tuple[str, ...] = ()
+        self.startup_wait = NodesAwaited()
         self.hold_until = Milliseconds(0)
         """The end of stop-grace, before which the resources of lost nodes are not recovered."""
         self._stops_until = Milliseconds(0)

@@ -45,6 +45,7 @@ from heartbeat.messages import (
     KnownDown,
     Member,
     NodeList,
+    NodesAwaited,
     PeerState,
     Quorum,
     QuorumChanged,
@@ -192,6 +193,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _members_states(self) -> list[tuple[Member, PeerState]]:
         said = {standing.sender: standing.controller for standing in self._views.peers.values()}
         return [(member, said[member]) for member in (self.view.members if self.view else ()) if member in said]
+
+    def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
+        present = {self._name, *(member.name for member in self.hears)}
+        awaited = () if self.quorum.quorate else self._awaited(now)
+        return NodesAwaited(tuple(name for name in awaited if name not in present), self._initdead_ms)
 
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         ring = self._views.ring

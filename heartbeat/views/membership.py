@@ -143,6 +143,13 @@ class Membership:
         in_view = self._view is not None and member in self._view.members
         return in_view and not self._agreement.voted_without(member, Milliseconds(now - bound))
 
+    @property
+    def awaited(self) -> tuple[str, ...]:
+        """The silent nodes for which the first membership waits until `initdead` expires."""
+        if self._initdead_passed or self._installed:
+            return ()
+        return tuple(name for name in self._expected if name != self._me.name and name not in self._detector.heard)
+
     # events
 
     def begin(self, expected: tuple[str, ...], ready: bool, now: Milliseconds) -> list[MembershipEffect]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from crmd.client_errors import ClientError
-from ipc.status_notices import Topic, claim_notices
+from ipc.status_notices import STARTUP_WAIT, Topic, claim_notices
 from ipc.version import NAME, VERSION
 from manage.cib_backend import Backend, BackendError
 from manage.status.model import UNKNOWN, ClusterStatus, FencingView
@@ -41,7 +41,7 @@ class ControllerStatus:
         """
         status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
         status.topics = status.topics | self.topics
-        status.services = [self._with_claims(each) for each in status.services]
+        status.services = [self._with_startup_wait(self._with_claims(each)) for each in status.services]
         status.fencing = self.fencing
         status.is_known = bool(status.summary.coordinator.name)
         status.activity = describe_pending(status, int(time.time()))
@@ -49,6 +49,13 @@ class ControllerStatus:
             status.summary.stack = self.stack
         if status.summary.coordinator.version == UNKNOWN:
             status.summary.coordinator.version = VERSION
+
+    def _with_startup_wait(self, service: Service) -> Service:
+        """Name the missing nodes as the reason why a starting cluster does not run a service."""
+        nodes = next((each.subjects for each in self.topics.values() if each.code == STARTUP_WAIT), ())
+        if not nodes or service.state not in ("down", "unknown"):
+            return service
+        return replace(service, cause=f"the cluster is waiting for {', '.join(nodes)} to start (initdead in ha.cf)")
 
     def _with_claims(self, service: Service) -> Service:
         """Correct the state of a service whose planned start the DC rejects."""

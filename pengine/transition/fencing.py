@@ -54,7 +54,9 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
                 order_after_fencing(cluster, fence_guest(cluster, node))
             continue
         if have_managed and node.unclean and can_fence(cluster, node):
-            fencing = fence_action(cluster, node, None, False, "node is unclean")
+            is_late = cluster.state.as_run and node.kind == "cluster" and not node.seen
+            reason = "startup fencing: node was not seen within initdead" if is_late else "node is unclean"
+            fencing = fence_action(cluster, node, None, False, reason)
             if cluster.state.as_run and node.maintenance:
                 fencing.meta[FREES_RESOURCES.removeprefix("CRM_meta_")] = "true"
             order_after_fencing(cluster, fencing)
