@@ -5,13 +5,14 @@ from __future__ import annotations
 from msgspec import Struct
 
 from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.config.initial_timeouts import TOLERATED_FAULT_MS
 from heartbeat.corosync import timeouts
 from host.corosync.config_rollout import Rollout
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.cluster_lock import require_change_allowed
-from manage.actions.heartbeat_timing import keepalive_for, missing_ms, propose, set_times, times_of
+from manage.actions.heartbeat_timing import keepalive_for, measured_minimum, missing_ms, propose, set_times, times_of
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
@@ -39,8 +40,8 @@ def set_deadtime(context: ProcedureContext, given_ms: int | None) -> NewTimeout:
         raise ProcedureError(
             text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
         )
-    proposal = propose(nodes)
-    deadtime_ms = proposal.deadtime_ms if given_ms is None else given_ms
+    minimum = measured_minimum(nodes)
+    deadtime_ms = propose(nodes).deadtime_ms if given_ms is None else given_ms
     is_shorter = deadtime_ms < max(times.deadtime_ms for times in nodes.values())
     if (given_ms is None or (is_shorter and not context.force)) and missing_ms(nodes):
         text = (
@@ -48,9 +49,11 @@ def set_deadtime(context: ProcedureContext, given_ms: int | None) -> NewTimeout:
             "timing' to start measuring or see the progress"
         )
         raise ProcedureError(text, ("to set a value without measurements, run 'crm -F cluster timing set DEADTIME'",))
-    if is_shorter and deadtime_ms < proposal.deadtime_ms and not context.force:
-        text = f"timing: {deadtime_ms}ms is not safe, expected {proposal.deadtime_ms}ms or more: {proposal.why}"
+    if is_shorter and deadtime_ms < minimum.deadtime_ms and not context.force:
+        text = f"timing: {deadtime_ms}ms is not safe, expected {minimum.deadtime_ms}ms or more: {minimum.why}"
         raise ProcedureError(text, ("use 'crm -F' to set it anyway",))
+    if is_shorter:
+        _warn_if_intolerant(context, deadtime_ms)
     wanted = keepalive_for(deadtime_ms), deadtime_ms
     if {(each.keepalive_ms, each.deadtime_ms) for each in nodes.values()} != {wanted}:
         require_change_allowed()
@@ -74,5 +77,16 @@ def set_token(context: ProcedureContext, token_ms: int) -> NewTimeout:
             f"timing: the Pacekeeper version on {', '.join(old)} or on the DC is too old to change the watchdog timeout"
         )
         raise ProcedureError(text, ("  Upgrade all nodes first.",))
+    is_shorter = any(token_ms < ring.token_ms for ring in rollout.rings.values())
     rollout.change(lambda text: timeouts.with_token(text, token_ms), trial=context.dry_run)
+    if is_shorter:
+        _warn_if_intolerant(context, token_ms)
     return NewTimeout(list(rollout.rings), token_ms)
+
+
+def _warn_if_intolerant(context: ProcedureContext, timeout_ms: int) -> None:
+    if timeout_ms <= TOLERATED_FAULT_MS:
+        context.warning(
+            f"with this timeout, a network outage or stall of about {timeout_ms / 1000:g} s can get a healthy node "
+            "fenced: see 'crm help manual timeouts'"
+        )

@@ -14,6 +14,7 @@ from msgspec import Struct
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import FilesChanged
+from heartbeat.config.initial_timeouts import PATIENT, TOLERATED_FAULT_MS
 from heartbeat.file_changes import MeasuredDay, MeasureTimes, SetTimes, TimesNow
 from ipc import exit_codes
 
@@ -29,9 +30,7 @@ _ROUND_MS = 50
 
 
 class Proposal(Struct, frozen=True):
-    """A recommended deadtime: the shortest that the latency measurements show to be safe, and the reason why it cannot
-    be shorter.
-    """
+    """A recommended deadtime, and the reason why it should not be shorter."""
 
     deadtime_ms: int
     why: str
@@ -76,7 +75,16 @@ def missing_ms(nodes: Mapping[str, TimesNow]) -> int:
 
 
 def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
-    """Recommend a deadtime from the latency measurements taken so far.
+    """Recommend a deadtime. A cluster that tolerates brief outages keeps that tolerance, which cannot be measured."""
+    measured = measured_minimum(nodes)
+    kept_ms = min(PATIENT.deadtime_ms, *(times.deadtime_ms for times in nodes.values()))
+    if kept_ms > max(TOLERATED_FAULT_MS, measured.deadtime_ms):
+        return Proposal(kept_ms, "tolerates brief network outages and rare stalls, which measurements do not predict")
+    return measured
+
+
+def measured_minimum(nodes: Mapping[str, TimesNow]) -> Proposal:
+    """Return the shortest deadtime that the latency measurements taken so far allow.
 
     This does not check that the nodes have measured for long enough; use `missing_ms` for that.
     """
@@ -101,6 +109,8 @@ def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
 
 def keepalive_for(deadtime_ms: int) -> int:
     """Return the keepalive interval that suits a deadtime."""
+    if deadtime_ms == PATIENT.deadtime_ms:
+        return PATIENT.keepalive_ms
     return min(KEEPALIVE_MS_MAX, max(10, deadtime_ms // BEATS // 10 * 10))
 
 

@@ -18,6 +18,7 @@ from ipc import exit_codes
 from manage.actions.heartbeat_timing import (
     keepalive_for,
     measure,
+    measured_minimum,
     missing_ms,
     propose,
     times_of,
@@ -83,9 +84,11 @@ def _show_measurements(session: ShellSession, client: Client) -> None:
             "requires one hour of measurements"
         )
     else:
-        session.out(
-            f"Proposed: {_setting(proposal.deadtime_ms)} ({proposal.why}). To apply it, run 'crm cluster timing set'."
-        )
+        is_in_use = all(each.deadtime_ms == proposal.deadtime_ms for each in nodes.values())
+        step = "No change is needed." if is_in_use else "To apply it, run 'crm cluster timing set'."
+        session.out(f"Proposed: {_setting(proposal.deadtime_ms)} ({proposal.why}). {step}")
+        if (minimum := measured_minimum(nodes)) != proposal:
+            session.out(f"Without that tolerance, the minimum is {minimum.deadtime_ms}ms ({minimum.why}).")
         session.out(_RISK)
     if len(idle) < len(nodes) and (shortest := min(each.deadtime_ms for each in nodes.values())) < proposal.deadtime_ms:
         session.warning(f"deadtime is {shortest}ms, but should be at least {proposal.deadtime_ms}ms: {proposal.why}")
@@ -94,7 +97,7 @@ def _show_measurements(session: ShellSession, client: Client) -> None:
 _RISK = (
     "A node that pauses for longer than deadtime is declared lost, and fenced if fencing is enabled. "
     "Snapshots,\nbackups and live migrations of virtual machines cause such pauses, so measure while "
-    "they run."
+    "they run.\nA network outage has the same effect, and is not measured."
 )
 
 

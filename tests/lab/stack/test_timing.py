@@ -17,7 +17,7 @@ MEASURED = "/var/lib/pacekeeper/times.json"
 
 
 @pytest.mark.long(
-    seconds=40,
+    seconds=50,
     watches=("heartbeat/daemon/latency_meter.py", "manage/actions/heartbeat_timing.py", "docs/user/timeouts.md"),
 )
 def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_cluster):
@@ -54,7 +54,7 @@ def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_clust
     time.sleep(1)
     second.resume()
     lab.wait_for("all have a round trip", lambda: said(ask)[1].count(" ms to node") == 3)
-    proposed = re.search(r"Proposed: keepalive \d+ms, deadtime (\d+)ms \(4 times the ", said(ask)[1])
+    proposed = re.search(r"(\d+)ms \(4 times the ", said(ask)[1])
     assert int(proposed[1]) >= 4000
     assert max(day.get("pause_ms", 0) for day in json.loads(second.file(MEASURED).read_text())) >= 1000
     assert "300ms is not safe" in said("crm cluster timing set 300ms")[1]
@@ -66,6 +66,7 @@ def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_clust
     code, text = said(set_them)
     assert code == 0, text
     deadtime_ms = int(re.search(r"deadtime (\d+)ms, applied and saved in ha.cf", text)[1])
+    assert deadtime_ms >= 12_000
     assert said(ask)[1].count(f" {deadtime_ms}ms ") >= 3
     assert "initdead 60\n" in third.run(["cat", "/etc/ha.d/ha.cf"]).stdout
     assert third.run(["heartbeat", "reload"]).stdout.startswith("nothing in ha.cf and authkeys has changed")

@@ -8,7 +8,7 @@ from heartbeat.file_changes import MeasuredDay, SetTimes, TimesNow
 from manage.actions.heartbeat_timing import keepalive_for, missing_ms, propose, set_times
 
 
-def node(*days, keepalive_ms=2000, deadtime_ms=30_000):
+def node(*days, keepalive_ms=500, deadtime_ms=3000):
     return TimesNow(keepalive_ms, deadtime_ms, days)
 
 
@@ -34,6 +34,14 @@ def test_stable_nodes_get_the_minimum_timeouts_for_the_cluster_size(count, deadt
     proposal = propose({f"n{number}": node(MeasuredDay(1, 1, 21)) for number in range(count)})
 
     assert (proposal.deadtime_ms, keepalive_for(proposal.deadtime_ms)) == (deadtime_ms, keepalive_ms)
+
+
+@pytest.mark.parametrize(
+    ("deadtime_ms", "pause_ms", "proposed_ms"),
+    [(12_000, 20, 12_000), (30_000, 20, 12_000), (10_000, 20, 10_000), (12_000, 5000, 20_000)],
+)
+def test_quiet_measurements_do_not_remove_the_tolerance_of_outages(deadtime_ms, pause_ms, proposed_ms):
+    assert propose({"a": node(MeasuredDay(1, 1, pause_ms), deadtime_ms=deadtime_ms)}).deadtime_ms == proposed_ms
 
 
 class Members:
