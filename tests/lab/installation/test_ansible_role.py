@@ -44,7 +44,8 @@ def prepare(site: Site, engine: str) -> None:
         .replacing({**device, "10.0.0.100": "172.16.20.100"})
         .text,
         "site.yml": block("ansible.md", "Write the playbook").replacing({"password": "socket"}).text,
-        "group_vars/all.yml": f"{variables}pacekeeper_init_options: [-i, eth0, --deadtime={DEADTIME_S}]\n",
+        "group_vars/all.yml": f"{variables}pacekeeper_fast_failover: true\n"
+        f"pacekeeper_init_options: [-i, eth0, --deadtime={DEADTIME_S}]\n",
     }
     for name, text in files.items():
         site.do(f"mkdir -p group_vars; cat >{name}", CONTROL, stdin=text)

@@ -51,7 +51,7 @@ def test_init_join_replace_readdress_and_remove_nodes() -> None:
     with Lab.create(["node1", "node2", "node3"]) as lab:
         lab.boot()
         first, second, third = lab.nodes.values()
-        line = invited(first, "cluster init -y -n shop")
+        line = invited(first, "cluster init -y --fast-failover -n shop")
         assert "a cluster is already running on this machine" in crm(first, "cluster init -y -F", fails=1)
 
         # What is wrong is named, and nothing is changed.

@@ -96,6 +96,7 @@ def test_machines_boot_in_any_order_from_the_same_user_data(engine: str) -> None
         example = block("unattended-setup.md", "that have Pacekeeper installed")
         data = yaml.safe_load(example.replacing({"KEY": key, "heartbeat": engine, **addresses}).text)
         (file,), (command,) = data["write_files"], data["runcmd"]
+        command += " --fast-failover --deadtime 10"  # The test waits for initdead.
 
         def first_boot(name: str) -> None:
             site.install([name])

@@ -51,7 +51,8 @@ def test_routine_operations_cause_no_outage(engine):
         first, second, third, fourth = lab.nodes.values()
         lab.boot()
         # The default timeout is too short for four nodes that share a busy machine.
-        run(first, f"crm cluster init -y --engine {engine}; crm cluster add --withdraw; crm cluster timing set 15s")
+        run(first, f"crm cluster init -y --fast-failover --engine {engine}")
+        run(first, "crm cluster add --withdraw; crm cluster timing set 15s")
         join_at_once((first, second))
         edited_key_is_not_applied(second)
 

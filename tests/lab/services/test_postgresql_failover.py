@@ -35,7 +35,7 @@ def create_cluster(site, engine):
     """Install the package, and create a two-node cluster with fencing and the default timeouts."""
     site.install()
     site.everywhere(PREPARATION)
-    invitation = join_line(site.do(f"pacekeeper crm cluster init -y -i eth0 --engine {engine}"))
+    invitation = join_line(site.do(f"pacekeeper crm cluster init -y --fast-failover -i eth0 --engine {engine}"))
     site.do(f"pacekeeper {invitation} -y", "node2")
     site.wait_online()
     site.configure("primitive power stonith:fence_lab socket=/lab/power pcmk_host_list=node1,node2")

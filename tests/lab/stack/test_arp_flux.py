@@ -16,7 +16,7 @@ def test_nodes_join_although_arp_resolves_to_their_second_interfaces():
             site.lab._switch.connect(f"{name}-eth1", node.pid, "eth1", second, 24)  # noqa: SLF001
             site.do("sysctl net.ipv4.conf.all.rp_filter=2", name)
             site.do(f"ip neighbour replace {node.address} lladdr {hardware_address(second)} dev eth0", peer)
-        site.do(f"{join_line(site.do('crm cluster init -y -i eth0'))} -y", "n2")
+        site.do(f"{join_line(site.do('crm cluster init -y --fast-failover -i eth0'))} -y", "n2")
         site.wait_online()
         site.do("crm configure property batch-limit=17", "n2")
         assert "batch-limit=17" in site.do("crm configure show", "n1")
@@ -24,7 +24,7 @@ def test_nodes_join_although_arp_resolves_to_their_second_interfaces():
 
 def test_a_stream_stays_on_its_interface_after_a_route_diverts_the_peer():
     with machines(2) as site:
-        site.do(f"{join_line(site.do('crm cluster init -y -i eth0'))} -y", "n2")
+        site.do(f"{join_line(site.do('crm cluster init -y --fast-failover -i eth0'))} -y", "n2")
         site.wait_online()
         peer = site.lab["n2"].address
         streams = f"ss -Htn state established dst {peer}:694 | awk '{{print $3}}'"

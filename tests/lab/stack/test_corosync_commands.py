@@ -52,7 +52,7 @@ def value(site: Site, key: str, on: str = "") -> str:
 def begin(site: Site, *others: str, options: str = "") -> None:
     """A cluster of node1 and these, with the times of a machine that has other things to do, and fencing."""
     (init,) = block("corosync.md", "## Creating a cluster").commands
-    site.do(f"{init} {options}; crm cluster add --withdraw; crm cluster timing set 6", "node1")
+    site.do(f"{init} --fast-failover {options}; crm cluster add --withdraw; crm cluster timing set 6", "node1")
     for name in others:
         join(site, name)
     hosts = " ".join(site.names)

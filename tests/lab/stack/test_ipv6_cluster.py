@@ -47,7 +47,7 @@ def test_ipv6_only_cluster_forms_and_reports_an_mtu_problem(network: str) -> Non
         lab.boot()
         give_ipv6(lab, network)
         first, second = lab.nodes.values()
-        line = invited(first, "cluster init -y")
+        line = invited(first, "cluster init -y --fast-failover")
         assert line.startswith(f"cluster join {network}1{f'%{INTERFACE}' * network.startswith('fe80')} ")
         on_another_port = invited(first, "cluster add")
         assert "]:9900" in on_another_port
