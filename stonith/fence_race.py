@@ -13,7 +13,6 @@ from msgspec import Struct
 from ipc.time_units import Milliseconds
 from stonith.agent_call_queue import DeviceRun
 from stonith.device import Device, QueryAction
-from stonith.device_check import OFF
 from stonith.events import DevicesChanged, Race
 from stonith.fencing_plan import configured_device_sets
 
@@ -137,7 +136,7 @@ class RaceWait:
         self.timeout_ms -= run.took_ms(now)
         return run.action == "status" and self.timeout_ms > 0
 
-    def answered(self, run: DeviceRun, exit_code: int, now: Milliseconds) -> Milliseconds:
+    def answered(self, run: DeviceRun, now: Milliseconds, *, is_off: bool) -> Milliseconds:
         """Record the device's answer, and return the time of the next query or else the end of the wait."""
         took_ms = run.took_ms(now)
         has_stalled = took_ms > self._took_ms * 3 // 2 + _PROMPT_MS and now - took_ms < self._restarts_until
@@ -146,7 +145,7 @@ class RaceWait:
         self._took_ms = took_ms
         if self._failures == 1:
             self.action = "status"  # The failure may have been due to the outage.
-        if exit_code == OFF and self._is_alone:
+        if is_off and self._is_alone:
             self.until = Milliseconds(self._began + self._turn.configured_ms)
         elif since is not None:
             late_ms = max(0, now - since - _PROMPT_MS)

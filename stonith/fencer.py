@@ -38,13 +38,12 @@ from stonith.events import (
     OwnResetsKnown,
     PeerSaid,
     QuorumLost,
-    Race,
     ResetOrdered,
     SendFencer,
     WatchdogPromise,
 )
-from stonith.fence_race import RaceWait, turn_in_race
 from stonith.fencing_attempt import FencingAttempt
+from stonith.fencing_delays import DeviceUnreachable, FencingDelays
 from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.history import FencingHistory
 from stonith.messages import (
@@ -60,7 +59,6 @@ from stonith.messages import (
     ResetYourself,
     ShareRecords,
 )
-from stonith.timeline import OWN_SLOT_MS
 from stonith.topology import UnreadableLevel, unreadable
 from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
@@ -97,11 +95,11 @@ class Fencer:
         """
         self._node = node
         self._incarnation = life
-        self._chance = chance
         self._out: list[FencerEffect] = []
         self._history = FencingHistory(node, self._out)
         self._device_registry = DeviceRegistry()
         self._runs = DeviceRuns()
+        self._delays = FencingDelays(node, chance, self._device_registry, self._runs, self._out)
         self._own_resets = WatchdogFencing()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
@@ -110,8 +108,6 @@ class Fencer:
         """The last known generation of each node."""
         self._first_life = 0
         """This node's first generation since the controller started."""
-        self._races: dict[str, tuple[Race, Milliseconds]] = {}
-        """The race with each lost node, and when it began. Retries keep the order of the first request."""
         self._jobs: dict[int, FencingJob] = {}
         self._last_job = 0
         self._unanswered: dict[int, str] = {}
@@ -186,7 +182,7 @@ class Fencer:
     def _devices_changed(self, event: DevicesChanged) -> None:
         self._device_registry.configure(event)
         self._own_resets.configure(event)
-        self._races.clear()
+        self._delays.devices_changed(self._now)
         for problem in unreadable(event.levels):
             self._note(
                 "error",
@@ -203,7 +199,7 @@ class Fencer:
         before, self._members = self._members, event.members
         self._generations = dict(event.lives)
         self._history.members_changed(event.members, self._generations.get(self._node))
-        self._races = {name: race for name, race in self._races.items() if name not in event.members}
+        self._delays.members_changed(event.members)
         self._report_pause()
         for job in list(self._jobs.values()):
             if reason := self._why_needless(job.target, job.life, by_people=job.by_people, for_loss=job.for_loss):
@@ -302,8 +298,7 @@ class Fencer:
     def _requested(self, event: FenceRequested) -> None:
         job = self._enlist(LocalWaiter(event.id), event, self._generations.get(event.target, 0))
         if job is not None and event.race is not None:
-            job.is_retry = event.target in self._races
-            job.race, job.unanswered_since = self._races.setdefault(event.target, (event.race, self._now))
+            self._delays.enter_race(job, event.race, self._now)
 
     def _enlist(self, waiter: Waiter, request: FenceRequested | ForwardRequest, life: int) -> FencingJob | None:
         """Reject a request, add it to an identical job, or return a new job for it."""
@@ -406,95 +401,13 @@ class Fencer:
             self._forward(job)
             return
         attempt = job.attempt = FencingAttempt(job.plan.pop(0), job.timeout_ms)
-        job.wait = None
-        if job.race is None:
-            self._continue_after(job, attempt, delay_ms + self._device_delay_ms(job, attempt))
-        elif attempt.way[0].only_listens:
-            self._continue_after(job, attempt, self._device_delay_ms(job, attempt))
-        else:
-            self._await_turn(job, attempt, job.race)
-        if not job.is_retry:
-            job.unanswered_since = None
+        self._act_after_delay(job, attempt, delay_ms)
 
-    # Delays
-
-    def _device_delay_ms(self, job: FencingJob, attempt: FencingAttempt) -> int:
-        if job.action == "on" or job.delay_ms == SKIP_DELAYS:
-            return 0
-        return attempt.way[0].delay_ms(job.target, self._chance)
-
-    def _continue_after(self, job: FencingJob, attempt: FencingAttempt, delay_ms: int) -> None:
-        if delay_ms > 0:
-            self._begin_delay(job, delay_ms)
-            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + delay_ms)))
-        else:
+    def _act_after_delay(self, job: FencingJob, attempt: FencingAttempt, delay_ms: int = 0) -> None:
+        if self._delays.begin(job, attempt, delay_ms, self._now):
             self._act(job, attempt)
-
-    def _begin_delay(self, job: FencingJob, delay_ms: int, condition: str = "") -> None:
-        job.stage = JobStage.DELAYING
-        text = f"fencing of {job.target} starts after the fencing delay{condition}"
-        self._note("info", "fence.delay", text, delay_ms=delay_ms)
-
-    def _await_turn(self, job: FencingJob, attempt: FencingAttempt, race: Race) -> None:
-        registry, way = self._device_registry, attempt.way
-        drawn_ms = self._device_delay_ms(job, attempt)
-        turn = turn_in_race(race, registry.configuration, self._node, job.target, way, drawn_ms, job.delay_ms)
-        device = next((each for each in way if registry.supports_status(each) and not each.is_sbd), None)
-        if device is None:
-            self._continue_after(job, attempt, turn.wait_ms)
-            return
-        since = self._now if job.unanswered_since is None else job.unanswered_since
-        job.wait = RaceWait(turn, device, attempt.left_ms, since, self._now, is_alone=len(way) == 1)
-        self._begin_delay(job, turn.wait_ms, f", which begins when {device.id} answers")
-        self._query_in_race(job, job.wait)
-
-    def _query_in_race(self, job: FencingJob, wait: RaceWait) -> None:
-        target = job.target if wait.action == "status" else None
-        parameters = self._device_registry.parameters(wait.device, wait.action, target)
-        self._runs.begin(job.number, "race", wait.device, wait.action, parameters, wait.timeout_ms)
-        self._record_executor(job, self._node, wait.device.id)
-
-    def _race_query_ended(
-        self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, exit_code: int | None, problem: str, cause: str
-    ) -> None:
-        assert job.wait is not None
-        if exit_code == 0 or (exit_code == OFF and run.action == "status"):
-            # The device is reachable, so the next attempt need not allow for an outage before this answer.
-            job.unanswered_since = None
-            if job.target in self._races:
-                self._races[job.target] = (self._races[job.target][0], self._now)
-            at = job.wait.answered(run, exit_code, self._now)
-            if at > self._now:
-                self._out.append(SetTimer(job.delay_timer, at))
-            else:
-                self._act(job, attempt)
-        elif job.wait.failed(run, self._now):
-            self._query_in_race(job, job.wait)
-        else:
-            job.record_failure(self._log_failure(job, run, problem, attempt.tries, again=False), cause)
-            self._next_alternative(job)
-
-    def _delay_ended(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        """Continue a delayed job. With SBD, first check whether the target has already fenced this node.
-
-        sbd polls its slot and flushes all filesystems before it resets the node, which can outlast the delay.
-        """
-        device = attempt.way[0]
-        if job.wait is not None and self._now < job.wait.until:
-            self._query_in_race(job, job.wait)
-        elif device.agent != "fence_sbd" or job.has_read_own_slot:
-            self._act(job, attempt)
-        else:
-            job.has_read_own_slot = True
-            parameters = self._device_registry.parameters(device, "status", self._node)
-            self._runs.begin(job.number, "own slot", device, "status", parameters, OWN_SLOT_MS)
-
-    def _own_slot_read(self, job: FencingJob, attempt: FencingAttempt, *, has_message: bool) -> None:
-        """Fence now, or first wait for this node's own reset. The wait ends, because the message may be stale."""
-        if has_message:
-            text = f"Fencing of {job.target} is postponed, because this node's own SBD slot contains a fencing message"
-            self._note("warning", "fence.race_lost", text, target=job.target)
-        self._continue_after(job, attempt, job.timeout_ms if has_message else 0)
+        elif job.wait is not None:
+            self._record_executor(job, self._node, job.wait.device.id)
 
     # Withdrawal
 
@@ -597,9 +510,9 @@ class Fencer:
         tries = attempt.tries
         again = attempt.failed(run.took_ms(self._now)) and (attempt.has_acted or not job.withdrawn)
         text = self._log_failure(job, run, problem, tries, again=again)
-        if again and job.race is not None and job.wait is not None and not attempt.has_acted:
+        if again and job.wait is not None and not attempt.has_acted:
             job.unanswered_since = run.started
-            self._await_turn(job, attempt, job.race)
+            self._act_after_delay(job, attempt)
         elif again or attempt.skip():
             self._act(job, attempt)
         else:
@@ -794,10 +707,13 @@ class Fencer:
             return
         assert job.attempt is not None
         problem = describe_end(exit_code, errors or output)
-        if run.purpose == "race":
-            self._race_query_ended(job, job.attempt, run, exit_code, problem, cause)
-        elif run.purpose == "own slot":
-            self._own_slot_read(job, job.attempt, has_message=exit_code == OFF)
+        if job.stage is JobStage.DELAYING:
+            try:
+                if self._delays.query_ended(job, run, exit_code, self._now):
+                    self._act(job, job.attempt)
+            except DeviceUnreachable:
+                job.record_failure(self._log_failure(job, run, problem, job.attempt.tries, again=False), cause)
+                self._next_alternative(job)
         elif run.purpose == "aborted":
             self._status_after_abort(job, job.attempt, is_off=exit_code == OFF)
         elif exit_code == 0:
@@ -829,7 +745,8 @@ class Fencer:
         if job is None:
             return
         if kind == "delay" and job.stage is JobStage.DELAYING and job.attempt is not None:
-            self._delay_ended(job, job.attempt)
+            if self._delays.timer_fired(job, job.attempt, self._now):
+                self._act(job, job.attempt)
         elif kind == "delay" and job.stage is JobStage.ABORTED and job.attempt is not None:
             self._query_after_abort(job, job.attempt)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
