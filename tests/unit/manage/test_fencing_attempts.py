@@ -44,3 +44,9 @@ def test_successful_fencing_clears_the_finding() -> None:
 def test_later_failure_counts_and_power_on_is_not_fencing() -> None:
     records = [action("success", 40, kind="on"), action("failed", 30), action("success", 20)]
     assert [attempts.overcome for attempts in failed_attempts(records)] == [False]
+
+
+def test_a_cancelled_attempt_is_no_failure() -> None:
+    record = action("failed", 30)
+    record.cancelled = True
+    assert told(record) == ([], [])

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 
 from ipc.time_units import Milliseconds, WallSeconds
+from ipc.timers import SetTimer, TimerFired
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.events import (
     AgentRan,
@@ -60,6 +61,17 @@ class Bench:
         """Manually confirm that an unreachable node is down."""
         self.give(FencerMembers(tuple(name for name in ("n1", "n2", "n3") if name != target)))
         self.give(FenceConfirmed(number, target, "admin", WALL))
+
+    def lose(self, action: FenceAction = "reboot", **request) -> None:
+        """Lose generation 1 of n2, and request its fencing."""
+        self.give(FencerMembers(("n1",), (("n2", 1),)))
+        self.give(FenceRequested(1, "n2", action, 60_000, "crmd", WALL, **{"for_loss": True, **request}))
+
+    def wait(self) -> None:
+        """Advance the clock to the delay timer that was just set."""
+        (timer,) = [each for each in self.out if isinstance(each, SetTimer) and "delay" in each.name]
+        self.now = timer.at
+        self.give(TimerFired(timer.name))
 
     def runs(self) -> list[RunAgent]:
         return [effect for effect in self.out if isinstance(effect, RunAgent)]

@@ -1,0 +1,117 @@
+"""Outages that end while the cluster reacts reset as few nodes as possible."""
+
+import pytest
+
+from lab.sweep.outage_case import OutageCase
+from lab.sweep.outage_setups import OutageSetup
+from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three, two
+
+pytestmark = pytest.mark.simulation
+
+
+@pytest.mark.parametrize(
+    ("layout", "fault", "seconds", "reset"),
+    [
+        ("pair", "switch", 3.25, []),
+        ("pair", "switch", 7, []),
+        ("pair", "switch", 50, []),
+        ("pair", "stall", 8.25, []),
+        ("pair", "bmcs-only", 8, ["n1"]),
+        ("pair-delay", "split", 20, ["n2"]),
+        ("three", "staggered", 6, []),
+    ],
+)
+def test_resets_with_ipmi_and_fast_timeouts(layout, fault, seconds, reset):
+    case = OutageCase(OutageSetup.parse(layout, "fast"))
+    case.begin(fault)
+    case.run_to(int(seconds * 1000))
+    case.finish()
+    rebooted = [name for name, machine in case.cluster.machines.items() if machine.boots > 1]
+    assert (case.failures, rebooted) == ({}, reset), "\n".join(case.trace)
+
+
+@pytest.mark.parametrize("layout", ["pair", "three"])
+def test_a_node_that_resumes_while_its_bmc_acts_is_reset_once(layout):
+    case = OutageCase(OutageSetup.parse(layout, "fast"))
+    power = case.cluster.power
+    power.delay_ms = (100, 100)
+    power.latency_ms = (2000, 2000)
+    case.begin("stall")
+    case.run_to(10_500 if layout == "pair" else 4000)
+    case.finish()
+    trace = "\n".join(case.trace)
+    assert "fence.aborted" in trace
+    assert (case.failures, case.cluster.machines["n2"].boots, trace.count("fence.asked")) == ({}, 2, 1), trace
+
+
+def split(cluster):
+    for name in cluster.names:
+        cluster.install(name, lost=tuple(each for each in cluster.names if each != name))
+
+
+def fenced(cluster):
+    return [target for _, target in cluster.fence_log]
+
+
+@pytest.mark.parametrize("returns", [True, False])
+def test_a_partition_that_regains_quorum_waits_for_the_last_node(returns):
+    cluster = three(stonith=True)
+    split(cluster)
+    cluster.run(4000)
+    cluster.install("n1", "n2")
+    cluster.run(1500)
+    if returns:
+        cluster.install(*cluster.names)
+    cluster.run(5000)
+    assert fenced(cluster) == ([] if returns else ["n3"])
+    everything_runs_once(cluster)
+
+
+@pytest.mark.parametrize(("agent", "resets"), [("Dummy", 0), ("controld", 1)])
+def test_only_dlm_needs_the_fencing_of_a_node_that_returns(agent, resets):
+    cluster = running_cluster("n1", "n2", cib=cib(dummy("a").replace("Dummy", agent), stonith=True))
+    cluster.run(5000)
+    split(cluster)
+    cluster.run(300)
+    cluster.install(*cluster.names)
+    cluster.run(20_000)
+    assert len(fenced(cluster)) == resets
+
+
+def first_commands(cluster):
+    """Split the pair with a device that hangs, and return the times of the two nodes' commands."""
+    cluster.fence_ok = False
+    cluster.power.hangs = True
+    split(cluster)
+    began = cluster.now
+    cluster.run(30_000)
+    return [round((at - began) / 1000) for at, _ in cluster.fence_log]
+
+
+def test_a_stop_that_the_peer_missed_does_not_make_both_nodes_second():
+    cluster = running_cluster("n1", "n2", cib=cib(dummy("a", interval="1s"), stonith=True))
+    cluster.run(5000)
+    assert cluster.where("a") == ["n2"]
+    cluster.kill_controller("n1")
+    cluster.run(5000)
+    assert cluster.acting_dc() == "n2"
+    cluster.transmit = lambda *_: None
+    cluster.results["n2", "a", "start"] = (1, 20)
+    cluster.process_dies("n2", "a")
+    cluster.run(1200)
+    first, second = first_commands(cluster)
+    assert first >= 5
+    assert second - first >= 5
+
+
+def test_the_lead_over_an_earlier_release_is_not_spent_on_waiting(monkeypatch):
+    def first_command_ms():
+        cluster = two(stonith=True)
+        cluster.run(5000)
+        began = cluster.now
+        first_commands(cluster)
+        return cluster.fence_log[0][0] - began
+
+    current = first_command_ms()
+    monkeypatch.setattr("crmd.local_member.RACE_RULES", "a capability that no member has")
+    assert current - first_command_ms() >= 400
