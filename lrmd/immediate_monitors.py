@@ -15,8 +15,8 @@ TIMER = "immediate:"
 _FIRST_DELAY_MS = 25
 _QUIET_MS = 1000
 """An event this soon after an immediate run doubles the delay before the next run."""
-_FAILURES_MAX, _FAILURES_WINDOW_MS = 5, 10_000
-"""The rate of failures at which events are ignored. It equals systemd's default start rate limit."""
+_BACKOFF_MAX_MS = 30_000
+"""After a failure, events wait for one monitor interval, but no longer than this."""
 
 
 class ImmediateMonitors:
@@ -41,12 +41,17 @@ class ImmediateMonitors:
             self._out.append(CancelTimer(TIMER + resource.name))
 
     def target_lost(self, resource: ResourceQueue, reason: str, now: Milliseconds) -> None:
-        """Run the monitor now, or after a delay if events follow each other closely."""
+        """Run the monitor now, or after a delay if the event closely follows a failure or another event."""
         monitor, state = _monitor_of(resource), resource.watch
-        is_looping = len(state.failed_at) == _FAILURES_MAX and now - state.failed_at[0] < _FAILURES_WINDOW_MS
-        if monitor is None or is_looping or state.event_at is not None:
+        if monitor is None or state.event_at is not None:
             return
         state.event_at = now
+        if now < state.backoff_until:
+            wait_s = (state.backoff_until - now) / 1000
+            text = f"{resource.name}: {reason}. The resource failed recently, so the monitor runs in {wait_s:.0f} s"
+            self._out.append(Note("info", "monitor.backoff", text, {"resource": resource.name}))
+            self._out.append(SetTimer(TIMER + resource.name, Milliseconds(state.backoff_until)))
+            return
         if now < state.quiet_at or _is_running_immediately(resource):
             state.delay_ms = min(2 * state.delay_ms or _FIRST_DELAY_MS, monitor.operation.interval_ms)
             self._out.append(SetTimer(TIMER + resource.name, Milliseconds(now + state.delay_ms)))
@@ -64,6 +69,7 @@ class ImmediateMonitors:
         if monitor is not None and event_at is not None and not is_queued and monitor.anchor <= now:
             job = QueuedOperation("recurring", monitor.call_id, monitor.operation, monitor.stamp, 0, now)
             job.recurring, job.event_at = monitor, event_at
+            job.is_early = event_at >= resource.watch.backoff_until or monitor.operation.interval_ms > _BACKOFF_MAX_MS
             self._queues.add(resource, job)
 
     def postpone(self, resource: ResourceQueue, event_at: Milliseconds, now: Milliseconds) -> None:
@@ -75,11 +81,13 @@ class ImmediateMonitors:
     def run_ended(self, resource: ResourceQueue, job: QueuedOperation, now: Milliseconds) -> None:
         """Update the watches and rate limits after a scheduled or immediate run of a recurring operation."""
         state = resource.watch
-        if job.event_at is not None and job.recurring is not None:
-            if job.recurring.is_healthy:
-                state.quiet_at = now + _QUIET_MS
-            else:
-                state.failed_at = (*state.failed_at, now)[-_FAILURES_MAX:]
+        if job.recurring is not None and not job.recurring.is_healthy:
+            interval_ms = job.operation.interval_ms
+            # The restart shifts the schedule. The next crash must not be found later than on the former schedule.
+            elapsed_ms = (now - job.recurring.anchor) % interval_ms if job.is_early else 0
+            state.backoff_until = now + min(interval_ms - elapsed_ms, _BACKOFF_MAX_MS)
+        elif job.event_at is not None:
+            state.quiet_at = now + _QUIET_MS
         self.update_watches(resource, renew=job.event_at is not None)
 
 

@@ -249,6 +249,8 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     """Set if a monitor has tolerated failures. The exit code and status are then those of its last success."""
     immediate: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether events trigger this monitor. Set only if the monitor is healthy and its agent names targets to watch."""
+    is_early: bool | msgspec.UnsetType = msgspec.UNSET
+    """Set if an immediate monitor produced this result ahead of the monitor's schedule."""
 
     def answered(self, *codes: int) -> bool:
         """Return whether the agent ran to completion and exited with one of these codes."""

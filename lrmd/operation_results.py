@@ -82,6 +82,7 @@ def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
         error_lines=outcome.error_lines or msgspec.UNSET,
         tolerated=(job.recurring.tolerated if job.recurring else None) or msgspec.UNSET,
         immediate=job.recurring.is_immediate if job.recurring and job.recurring.targets else msgspec.UNSET,
+        is_early=job.is_early or msgspec.UNSET,
     )
 
 

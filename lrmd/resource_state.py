@@ -99,6 +99,8 @@ class QueuedOperation:
     """Whether the result was already reported, as for an unkillable process. Only its exit is still awaited."""
     event_at: Milliseconds | None = None
     """For an immediate run of a monitor, the time of the event that caused it."""
+    is_early: bool = False
+    """Whether this immediate run can begin a recovery sooner than scheduled runs alone would."""
 
 
 @dataclass(slots=True)
@@ -111,8 +113,8 @@ class WatchState:
     delay_ms: int = 0
     quiet_at: int = 0
     """The time from which an event causes a run without delay."""
-    failed_at: tuple[Milliseconds, ...] = ()
-    """The times of the latest immediate runs that failed."""
+    backoff_until: int = 0
+    """The time until which events wait, because the resource has failed recently."""
 
 
 @dataclass(slots=True)

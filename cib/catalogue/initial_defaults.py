@@ -1,6 +1,9 @@
 """The resource defaults that a new cluster has in its `rsc_defaults`."""
 
-RECOVERY_POLICY = {"migration-threshold": "3", "start-retry-delay": "5s"}
+MIGRATION_THRESHOLD = "migration-threshold"
+START_RETRY_DELAY = "start-retry-delay"
+
+RECOVERY_POLICY = {MIGRATION_THRESHOLD: "3", START_RETRY_DELAY: "5s"}
 """Moves a resource that keeps failing, and retries a resource that has failed on every node.
 
 `failure-timeout` is omitted on purpose. It would move a healthy resource back to a preferred node that is still

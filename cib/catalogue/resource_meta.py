@@ -90,9 +90,9 @@ RESOURCE_META = (
         "start-retry-delay",
         "duration",
         "0",
-        "Sets the delay before a failed start is retried, if the resource has no node left to run on (0 means never)",
+        "Sets the delay before a resource is tried again, if failures leave it no node to run on (0 means never)",
         "The delay doubles with each retry, up to 5 minutes. This Pacekeeper extension never retries after a failed "
-        "stop, or if a running resource would have to move or restart.",
+        "stop. A new cluster sets 5s in rsc_defaults.",
     ),
     Setting(
         "target-role",

@@ -15,6 +15,8 @@ VERSION_ATTRIBUTES = ("admin_epoch", "epoch", "num_updates")
 """The attributes of `cib` that hold its version, most significant first."""
 FAIL_COUNT = "fail-count-"
 LAST_FAILURE = "last-failure-"
+STABLE_S = 300
+"""A resource that has run this long has recovered. Its next failure is unrelated to the earlier ones."""
 START_RETRIES = "#start-retries-"
 LEFT_RUNNING = "left-running"
 """The node attribute that lists the resources left running when the node's cluster services stopped."""
@@ -79,8 +81,18 @@ def last_failure_name(resource: str, operation: str, interval_ms: int) -> str:
 
 
 def start_retries_name(resource: str) -> str:
-    """Return the name of the attribute that counts a resource's retries since its last successful start on a node."""
+    """Return the name of the attribute that counts a resource's retries on a node since it last ran for `STABLE_S`."""
     return f"{START_RETRIES}{resource}#start_0"
+
+
+def early_recovery_name(resource: str, interval_ms: int) -> str:
+    """Return the name of the attribute with the Unix time at which a monitor failed ahead of its schedule."""
+    return f"{START_RETRIES}{resource}#early_{interval_ms}"
+
+
+def granted_retry_name(resource: str) -> str:
+    """Return the name of the attribute that grants one retry to a resource that failed during an early recovery."""
+    return f"{START_RETRIES}{resource}#granted_0"
 
 
 class FailureName(msgspec.Struct):

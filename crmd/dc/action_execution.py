@@ -64,7 +64,8 @@ from crmd.recorded.cib_view import CibView
 from crmd.recorded.graph_filters import without
 from crmd.recorded.inconclusive_probes import is_inconclusive_probe, is_tolerated
 from crmd.recorded.remote_node_states import Container
-from crmd.recorded.resource_cleanup import allow_start_retry, clear_last_failure, delete_resource_state
+from crmd.recorded.resource_cleanup import clear_last_failure, delete_resource_state
+from crmd.recorded.start_retries import allow_start_retry
 from crmd.recorded.transition_actions import (
     RSC_OP,
     TransitionKey,

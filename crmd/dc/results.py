@@ -27,7 +27,8 @@ from crmd.recorded.operation_history import (
     single_results,
     unknown_resources,
 )
-from crmd.recorded.resource_cleanup import is_configured, reset_start_retries
+from crmd.recorded.resource_cleanup import is_configured
+from crmd.recorded.start_retries import update_start_retries
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
 from lrmd.messages import Finished, ResourceTable
@@ -176,8 +177,8 @@ class ResultIntake:
             else:
                 requests += live_migrations.left_out(self._cib, result)
             requests += self._routes.after_result(node, result)
-            requests += reset_start_retries(self._cib, node, result)
             if judgement.count:
+                requests += update_start_retries(self._cib, node, result)
                 operation = result.operation
                 task = recorded_task(operation.action, int(result.status))
                 names = (operation.resource, task, operation.interval_ms)

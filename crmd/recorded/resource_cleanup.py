@@ -13,12 +13,10 @@ from cib.configuration import bundle_parts, primitives_within, resources
 from cib.requests import Request
 from cib.status import HistoryResource, delete_history_entry, is_recorded_failure, record_last_role
 from cib.typed_views.status_view import history_attributes, recorded_agent
-from cib.values.attribute_names import base_name, failures_of, scores_of, start_retries_name
+from cib.values.attribute_names import base_name, scores_of
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.operation_history import may_run
 from crmd.recorded.remote_connection_results import CONNECTION
-from lrmd.action_types import is_expected
-from lrmd.messages import Finished
 
 
 def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
@@ -39,31 +37,6 @@ def clear_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
         else:
             requests.append(delete_history_entry(cib.id_of(node), name, failure.entry))
     return requests
-
-
-def allow_start_retry(cib: CibView, node: str, resource: str) -> list[Request]:
-    """Return the CIB requests that clear a stopped resource's failures on a node, and count the retry.
-
-    The entries of recurring monitors are deleted too, because the executor cancels them when it forgets the failure.
-    """
-    counter = start_retries_name(resource)
-    counts = [name for name in failures_of(cib.transient(node), resource) if name != counter]
-    outdated = [
-        each for each in cib.history(node, resource) if each.interval_ms or each.entry.endswith("_last_failure_0")
-    ]
-    return [
-        *cib.delete_transient(node, counts),
-        *cib.set_transient(node, counter, "value++"),
-        *(delete_history_entry(cib.id_of(node), resource, each.entry) for each in outdated),
-    ]
-
-
-def reset_start_retries(cib: CibView, node: str, result: Finished) -> list[Request]:
-    """Return the CIB requests that reset the backoff of start retries, if the result is a successful start."""
-    if result.operation.action != "start" or not is_expected(result):
-        return []
-    counter = start_retries_name(result.operation.resource)
-    return cib.delete_transient(node, (counter,)) if counter in cib.transient(node) else []
 
 
 def connection_placeholder(cib: CibView, node: str, resource: str) -> list[Request]:

@@ -36,7 +36,7 @@ from pengine.explain.ban_reasons import (
 )
 from pengine.explain.explanation_types import ActionView, Explanation, NodeScore, PartView, Reason
 from pengine.explain.promotion_reasons import promotion_outcome, promotion_reason
-from pengine.status.failed_starts import recorded_name
+from pengine.status.retryable_failures import recorded_name
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.score_change_log import Contribution

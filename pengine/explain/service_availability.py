@@ -22,9 +22,9 @@ from pengine.explain.availability_types import Service, ServicePart, failure_des
 from pengine.explain.ban_reasons import is_blocked_multiply_active, tickets_of
 from pengine.explain.promotion_reasons import awaits_promotion_score
 from pengine.graph import Graph
-from pengine.status.failed_starts import recorded_name
 from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failure
 from pengine.status.resource_state import is_multiply_active
+from pengine.status.retryable_failures import recorded_name
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 from pengine.working_set.constraint_types import FailedOperation, StartRetry
 from pengine.working_set.nodes import is_connecting

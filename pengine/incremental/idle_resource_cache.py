@@ -6,7 +6,8 @@ from collections.abc import Sequence
 
 import msgspec
 
-from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
+from cib.catalogue.initial_defaults import START_RETRY_DELAY
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, START_RETRIES, base_name
 from cib.values.scalars import INFINITY, score_or
 from pengine.constants import CLONE, GROUP, PRIMITIVE
 from pengine.document.constraints import LocationDefinition
@@ -14,7 +15,6 @@ from pengine.incremental.independent_resource_sets import Component, Components
 from pengine.incremental.promotion_candidates import PromotionCandidates
 from pengine.incremental.utilization_accounting import capacity_only_decreases, capacity_placeholders
 from pengine.status.failcounts import expected_rc
-from pengine.status.failed_starts import START_RETRY_DELAY
 from pengine.working_set.cluster_model import Cluster, Node, Resource, is_ban
 from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.skipped_resources import AssignmentKey, SkippedResource
@@ -315,10 +315,16 @@ def _uncacheable_components(cluster: Cluster, components: Components) -> set[str
     # A removed resource shares its history with a configured resource of the same name.
     namesakes = [components.containing(resource.id) for resource in cluster.resources if resource.removed]
     uneasy.update(component.name for component in namesakes if component is not None)
+    retried = {
+        base_name(name.removeprefix(START_RETRIES).partition("#")[0])
+        for node in cluster.nodes
+        for name in node.attributes
+        if name.startswith(START_RETRIES)
+    }
     timed = {
         resource.base_id: resource.outermost().id
         for resource in cluster.by_id.values()
-        if resource.settings.failure_timeout_ms > 0 or START_RETRY_DELAY in resource.meta
+        if resource.settings.failure_timeout_ms > 0 or START_RETRY_DELAY in resource.meta or resource.base_id in retried
     }
     if timed:
         for name in _recently_failed(cluster, set(timed)):

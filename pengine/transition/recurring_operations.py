@@ -118,8 +118,15 @@ def outdated_monitors(cluster: Cluster, resource: Resource, node: Node) -> list[
 
 
 def _wants_immediate(resource: Resource) -> bool:
-    """Return whether events should trigger the monitor. An administrator may be restarting an unmanaged resource."""
-    return resource.managed and not is_false(resource.meta.get(IMMEDIATE_MONITOR, "true"))
+    """Return whether events should trigger the monitor. An administrator may be restarting an unmanaged resource.
+
+    A restart just after a crash is more likely to fail, so the default is false if such a failure cannot be retried.
+    """
+    if IMMEDIATE_MONITOR in resource.meta:
+        return resource.managed and not is_false(resource.meta[IMMEDIATE_MONITOR])
+    start = find_operation(resource, "start", 0, True)
+    policy = start.attributes.get("on-fail", "") if start is not None else ""
+    return resource.managed and policy.lower() not in ("block", "stop", "standby", "fence")
 
 
 def _is_running(resource: Resource, start: Action, key: str, node: Node | None) -> bool:

@@ -1,4 +1,4 @@
-"""Implement `start-retry-delay`: clear a failed start if that lets the resource start and interrupts nothing.
+"""Implement `start-retry-delay`: clear a resource's failures if that lets it start and interrupts nothing.
 
 Clearing a failure changes scores, so it can move or restart any resource. Each retry is therefore tested first, in a
 *trial*: a scheduler run on a copy of the state that lacks the failure. See docs/design/scheduler.md.
@@ -22,7 +22,7 @@ from pengine.graph import START_RETRY
 from pengine.placement.colocations import this_with_colocations
 from pengine.placement.node_ranking import assigned_nodes
 from pengine.status.failcounts import clear_failcount
-from pengine.status.failed_starts import FailedStart, failed_starts, recorded_name
+from pengine.status.retryable_failures import RetryableFailure, recorded_name, retryable_failures
 from pengine.working_set.cluster_model import Cluster
 from pengine.working_set.constraint_types import StartRetry
 
@@ -40,13 +40,13 @@ class _Plan(NamedTuple):
     starts: set[tuple[str, str, str]]
     interruptions: set[tuple[str, str, str]]
 
-    def has_start(self, failed: FailedStart) -> bool:
+    def has_start(self, failed: RetryableFailure) -> bool:
         return (failed.name, "start", failed.node.name) in self.starts
 
 
 def schedule_start_retries(cluster: Cluster, trial: Trial) -> None:
     """Schedule the retries that are due, and record the next retry of each resource in `cluster.start_retries`."""
-    found = sorted(failed_starts(cluster), key=lambda each: (each.due, each.name))
+    found = sorted(retryable_failures(cluster), key=lambda each: (each.due, each.name))
     if not found or cluster.options.stop_all_resources:
         return
     selection = _Selection(cluster, trial)
@@ -63,25 +63,25 @@ def schedule_start_retries(cluster: Cluster, trial: Trial) -> None:
 
 
 class _Selection:
-    """Sorts failed starts into those to retry now, those to retry later, and those that would interrupt a resource."""
+    """Sorts failures into those to retry now, those to retry later, and those that would interrupt a resource."""
 
     def __init__(self, cluster: Cluster, trial: Trial) -> None:
         self._cluster = cluster
         self._trial = trial
         self._trials_left = max(_TRIALS_MIN, _TRIAL_RESOURCES_MAX // len(cluster.whole_state.resources))
         self.baseline = self._plan = _plan_of(cluster)
-        self.accepted: list[FailedStart] = []
-        self.waiting: set[FailedStart] = set()
-        self.refused: dict[FailedStart, str] = {}
+        self.accepted: list[RetryableFailure] = []
+        self.waiting: set[RetryableFailure] = set()
+        self.refused: dict[RetryableFailure, str] = {}
         """For each refused retry, a resource that it would interrupt."""
 
-    def select(self, found: list[FailedStart]) -> None:
+    def select(self, found: list[RetryableFailure]) -> None:
         """Test the retries node by node. `found` is sorted by due time, so that every node gets its turn."""
-        by_node: dict[str, list[FailedStart]] = {}
+        by_node: dict[str, list[RetryableFailure]] = {}
         for each in found:
             if not each.is_fatal and (primary := _primary_elsewhere(each)):
                 self.refused[each] = primary
-            elif each.due > self._cluster.now or each.name in map(recorded_name, each.node.running):
+            elif not self._is_ready(each):
                 self.waiting.add(each)
             else:
                 by_node.setdefault(each.node.name, []).append(each)
@@ -92,8 +92,27 @@ class _Selection:
             # A second node would let a primitive fail over during the retry, and take running resources along.
             placed = {each.name for each in self.accepted if each.resource.settings.unique}
             self._test([each for each in batch if each.name not in placed])
+        for each in list(self.refused):
+            if self._may_fail_over(each):
+                del self.refused[each]
+                if self._is_ready(each):
+                    self._test([each], may_interrupt=True)
+                else:
+                    self.waiting.add(each)
 
-    def _test(self, batch: list[FailedStart]) -> None:
+    def _is_ready(self, failed: RetryableFailure) -> bool:
+        return failed.due <= self._cluster.now and failed.name not in map(recorded_name, failed.node.running)
+
+    def _may_fail_over(self, failed: RetryableFailure) -> bool:
+        """Return whether a retry may move other resources, as a failover would without this failure.
+
+        Each failure allows this once, so a service that is broken on all nodes does not keep moving.
+        """
+        if failed.resource.outermost().kind >= CLONE or any(each.name == failed.name for each in self.accepted):
+            return False
+        return failed.is_outdated or (failed.is_granted and all(each.name != failed.name for each in self.waiting))
+
+    def _test(self, batch: list[RetryableFailure], *, may_interrupt: bool = False) -> None:
         if not batch or not self._trials_left:
             self.waiting.update(batch)
             return
@@ -104,7 +123,7 @@ class _Selection:
         useful = [each for each in batch if each.is_fatal or plan.has_start(each)]
         if len(useful) < len(batch):
             self._test(useful)
-        elif not harm:
+        elif may_interrupt or not harm:
             self.accepted += batch
             self._plan = plan
         elif len(batch) == 1:
@@ -118,7 +137,7 @@ class _Selection:
         return zlib.crc32(f"{name} {self._cluster.now}".encode())
 
 
-def _primary_elsewhere(failed: FailedStart) -> str:
+def _primary_elsewhere(failed: RetryableFailure) -> str:
     """Return a resource that would have to move to the node of a retry, or "". This saves a trial in common cases."""
     for each in this_with_colocations(failed.resource):
         is_plain = max(each.primary.outermost().kind, failed.resource.outermost().kind) < CLONE
@@ -142,7 +161,7 @@ def _plan_of(cluster: Cluster) -> _Plan:
     return plan
 
 
-def _without_failures(cluster: Cluster, cleared: list[FailedStart]) -> ClusterState:
+def _without_failures(cluster: Cluster, cleared: list[RetryableFailure]) -> ClusterState:
     def after_retry(status: NodeStatus) -> NodeStatus:
         here = [each for each in cleared if each.node.name_lower == (status.name or "").lower()]
         if not here:
@@ -164,7 +183,7 @@ def _without_failures(cluster: Cluster, cleared: list[FailedStart]) -> ClusterSt
     return replace(cluster.whole_state, node_status=tuple(map(after_retry, cluster.whole_state.node_status)))
 
 
-def _expected_scores(cluster: Cluster, failed: FailedStart) -> list[tuple[str, str]]:
+def _expected_scores(cluster: Cluster, failed: RetryableFailure) -> list[tuple[str, str]]:
     """Return the promotion scores to assume on the node of a retry: the best scores of the running instances.
 
     An agent sets its score only after the start. Without one, a trial would not show that the promoted role fails back.
@@ -190,4 +209,4 @@ def _report(cluster: Cluster, selection: _Selection) -> None:
         text = f"the start of {each.name} on {each.node.name} is not retried, because that would interrupt {other}"
         cluster.start_retries.setdefault(each.name, StartRetry(each.node.name, 0, text))
     for name, retry in cluster.start_retries.items():
-        cluster.note(f"{name} failed to start: {retry.text}", topic=state_topic(name))
+        cluster.note(f"{name} has failed: {retry.text}", topic=state_topic(name))

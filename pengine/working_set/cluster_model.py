@@ -544,7 +544,7 @@ class Cluster:
         """The operation key and node index of each entry in `failed_operations`."""
         self.clear_failcounts: set[tuple[str, int]] = set()
         self.start_retries: dict[str, StartRetry] = {}
-        """The next retry of each primitive, by `pengine.status.failed_starts.recorded_name`."""
+        """The next retry of each primitive, by `pengine.status.retryable_failures.recorded_name`."""
         self.restart_containers: list[Resource] = []
         self.possible_arrivals: list[tuple[Resource, str, Node]] = []
         """Live migrations that may have reached their target, as (resource, source node name, target node)."""

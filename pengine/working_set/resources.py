@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cib.catalogue.initial_defaults import MIGRATION_THRESHOLD, START_RETRY_DELAY
 from cib.catalogue.supported_resource_classes import not_run_message
 from cib.values.rules import RuleContext
 from cib.values.scalars import (
@@ -236,7 +237,11 @@ def _meta_attributes(cluster: Cluster, resource: Resource) -> dict[str, str]:
         if ancestor.definition.meta.sets:
             merge_missing(values, evaluate_for(cluster, ancestor.definition.meta, resource))
         ancestor = ancestor.parent
-    merge_missing(values, evaluate_for(cluster, cluster.state.resource_defaults, resource))
+    defaults = evaluate_for(cluster, cluster.state.resource_defaults, resource)
+    if resource.is_connection and "container" not in values and START_RETRY_DELAY in defaults:
+        # The recovery policy never retries a remote connection, so its threshold would exclude members permanently.
+        values.setdefault(MIGRATION_THRESHOLD, "INFINITY")
+    merge_missing(values, defaults)
     if resource.parent is not None:
         merge_missing(values, resource.parent.meta)
     if resource.definition.promotable_element:

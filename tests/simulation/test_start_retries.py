@@ -75,13 +75,13 @@ def test_every_node_gets_its_turn(node, lasts_ms):
 
 
 @pytest.mark.parametrize("by_cleanup", [False, True])
-def test_a_successful_start_or_a_cleanup_resets_the_backoff(by_cleanup):
+def test_a_stable_run_or_a_cleanup_resets_the_backoff(by_cleanup):
     cluster = failing(f"{A}; location l a -INFINITY n1; location m a -INFINITY n2")
     cluster.run(20_000)
     if by_cleanup:
         cluster.ask("n1", CleanupResource(1, "a", ""))
     else:
-        repair(cluster)
+        repair(cluster, for_s=330)
         cluster.results["n3", "a", "start"] = (1, 20)
         cluster.process_dies("n3", "a")
     since = cluster.now

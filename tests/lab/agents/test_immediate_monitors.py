@@ -63,7 +63,7 @@ def shell(tmp_path):
 
 
 @needs_nginx
-@pytest.mark.long(seconds=25, watches=(*WATCHES, "lrmd/systemd/"))
+@pytest.mark.long(seconds=55, watches=(*WATCHES, "lrmd/systemd/"))
 def test_systemd_units(shell):
     shell(f"crm -Fw configure primitive web systemd:nginx {MONITOR}")
     web = Service(shell, "web", "cat /run/nginx.pid")
@@ -81,7 +81,7 @@ def test_systemd_units(shell):
 
 
 @needs_nginx
-@pytest.mark.long(seconds=25, watches=(*WATCHES, "ocf/lib/web_server.py"))
+@pytest.mark.long(seconds=55, watches=(*WATCHES, "ocf/lib/web_server.py"))
 def test_nginx_agent(shell):
     shell(f"crm -Fw configure primitive web ocf:pacekeeper:nginx {MONITOR}")
     web = Service(shell, "web", "cat /run/nginx.pid")

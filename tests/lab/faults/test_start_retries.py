@@ -14,7 +14,7 @@ rsc_defaults resource-stickiness=1
 """
 
 
-@pytest.mark.long(seconds=40, watches=("pengine/transition/start_retries.py", "pengine/status/failed_starts.py"))
+@pytest.mark.long(seconds=40, watches=("pengine/transition/start_retries.py", "pengine/status/retryable_failures.py"))
 def test_late_disk_and_interface(make_cluster):
     lab = make_cluster(2).lab
     device = lab.shared_disk()

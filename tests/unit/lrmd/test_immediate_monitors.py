@@ -121,19 +121,32 @@ def test_event_storm_causes_few_runs():
     assert (len(node.begun), node.notes().count("monitor.immediate")) == (9, 1)
 
 
-def test_crash_loop_falls_back_to_the_interval():
-    node = monitored()
-    for _ in range(5):
-        node.give(LOST)
-        node.end("a", 7)
-        node.run(operation("a", "stop"))
-        node.run(operation("a", "start"))
-        monitor(node)
+def crash_and_recover(node, interval):
+    """Return the seconds until a crash is detected, and whether the failure is reported as early."""
+    since = node.now
     node.give(LOST)
-    assert not node.running
-    node.advance(node.now + 10_000)
-    node.give(LOST)
-    assert node.running
+    while not node.running:
+        node.advance(node.now + 100)
+    node.end("a", 7)
+    found = round((node.now - since) / 1000), bool(node.finished()[-1].is_early)
+    node.run(operation("a", "stop"))
+    node.run(operation("a", "start"))
+    monitor(node, interval)
+    return found
+
+
+@pytest.mark.parametrize(
+    ("interval", "later"), [(10_000, [(6, False), (10, False)]), (3_600_000, [(30, True), (30, True)])]
+)
+def test_later_crashes_back_off_but_never_beyond_the_former_schedule(interval, later):
+    node = monitored(interval=interval)
+    node.advance(node.now + 4000)
+    assert [crash_and_recover(node, interval) for _ in range(3)] == [(0, True), *later]
+
+    node.advance(node.now + min(interval, 30_000))
+    if node.running:
+        node.end("a", watch_lines=OLD)
+    assert crash_and_recover(node, interval) == (0, True)
 
 
 def test_watcher_reports_exits_and_reused_pids_and_releases_its_descriptors():

@@ -86,3 +86,37 @@ def test_status_health_and_explain_give_the_time_of_the_next_attempt():
     assert f"{attempt}13:46:50 UTC" in findings(status, [], [], explain_inactive(cluster, "ac"))[0].summary
     for node in ("", "n1"):
         assert f"The {attempt}13:46:50 UTC." in explain(cluster, "a", node)
+
+
+def crashed(name):
+    return (
+        f"history n1 {name} stop 0\n"
+        f"attribute n1 fail-count-{name}#monitor_10000=3 last-failure-{name}#monitor_10000={NOW}\n"
+    )
+
+
+def with_threshold(text):
+    return unpack_element(build(CLUSTER.replace("rsc", "rsc migration-threshold=3") + text)[0], as_run=True)
+
+
+def test_the_default_threshold_does_not_ban_a_remote_connection():
+    state = with_threshold(f"primitive far ocf:pacemaker:remote\n{crashed('far')}")
+
+    assert "start" in tasks(scheduler.schedule(state, NOW))
+
+
+@pytest.mark.parametrize(
+    ("definition", "name"),
+    [("vm ocf:heartbeat:Dummy meta remote-node=guest\nhistory n1 vm stop 0", "guest"), ("f stonith:fence_sim", "f")],
+)
+def test_a_guest_or_fence_device_at_its_threshold_is_retried(definition, name):
+    state = with_threshold(f"primitive {definition}\n{crashed(name)}")
+
+    assert "clear_failcount" in tasks(scheduler.schedule(state, NOW + 10))
+
+
+@pytest.mark.parametrize("policy", ["block", "stop", "standby"])
+def test_a_threshold_is_not_retried_against_on_fail(policy):
+    state = with_threshold(f"primitive a ocf:heartbeat:Dummy op monitor interval=10s on-fail={policy}\n{crashed('a')}")
+
+    assert tasks(scheduler.schedule(state, NOW + 10)) == []
