@@ -325,6 +325,8 @@ class Executor:
             self._report(answer)
         if (owner := self._turns.release(event.run_id)) is not None:
             resource, job = owner
+            if isinstance(event, AgentNotRun) and not event.is_lost:
+                outcome = self._registry.agent_not_run(resource, job, outcome)
             standard = (job.agent or job.operation.agent).standard
             is_active = self._registry.is_active(resource.name)
             outcome = assumed_resource_state.with_assumed_state(job.operation, standard, outcome, is_active=is_active)

@@ -32,6 +32,8 @@ class Registry:
         self._resources: dict[str, ResourceQueue] = {}
         self.active: list[str] = []
         """Resources that may be active here, oldest start first."""
+        self._first_starts: dict[str, int] = {}
+        """By resource, the call id of the start that made the resource active."""
         self.generation = 0
         self._next_call_id = 1
         self._nested = False
@@ -100,6 +102,8 @@ class Registry:
 
     def record_activation(self, resource: ResourceQueue, operation: Operation, call_id: int) -> None:
         """Mark a resource as active and save its parameters, before an operation that may start it."""
+        if operation.action == "start" and not self.is_active(resource.name):
+            self._first_starts[resource.name] = call_id
         self.mark_active(resource.name, again=operation.action == "start")
         started = resource.started
         if started is not None and operation.action == "migrate_from" and changed(operation, started):
@@ -107,6 +111,20 @@ class Registry:
         if operation.action in STARTS or started is None:
             resource.started = begun_with(operation, call_id, has_run=False)
             self.save(resource)
+
+    def agent_not_run(
+        self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome
+    ) -> ExecutionOutcome:
+        """Return the outcome of an operation whose agent could not be executed.
+
+        Such a start leaves a stopped resource stopped. The stop that follows it therefore needs no agent.
+        """
+        if self._first_starts.get(resource.name) == job.call_id:
+            self._mark_inactive(resource)
+        has_failed_start = ("start", 0, False) in resource.history
+        if job.operation.action == "stop" and has_failed_start and not self.is_active(resource.name):
+            return outcome._replace(exit_code=OcfExit.OK, status=OperationStatus.DONE, reason="")
+        return outcome
 
     def track(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Update the executor's records after an operation has finished: whether the resource is in the list of active
@@ -278,6 +296,7 @@ class Registry:
     def _mark_inactive(self, resource: ResourceQueue) -> None:
         resource.unknown = False
         resource.started = None
+        self._first_starts.pop(resource.name, None)
         if resource.name in self.active:
             self.active.remove(resource.name)
             self._out.append(SaveOrder(tuple(self.active)))

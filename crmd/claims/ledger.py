@@ -14,7 +14,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.recorded.legacy_records import claims_in_histories
 from crmd.recorded.remote_node_states import state_of
 from lrmd.action_types import is_probe
-from lrmd.messages import AgentName, AgentTraits, Finished, Operation, ResourceTable, outer_name
+from lrmd.messages import AgentName, AgentTraits, Finished, Operation, OperationStatus, ResourceTable, outer_name
 
 _Index = defaultdict[str, dict[ClaimKey, Claim]]
 
@@ -37,6 +37,8 @@ class Ledger:
         self._configured: ConfiguredObjects | None = None
         self.unanswered: dict[ClaimKey, str] = {}
         """The transition keys of the activating requests that have no result yet."""
+        self._first_starts: dict[ClaimKey, str] = {}
+        """The transition keys of the unanswered starts that created their claims."""
         self.changed: dict[ClaimKey, None] = {}
 
     def load(self) -> None:
@@ -96,6 +98,8 @@ class Ledger:
         """Record an operation that is about to be sent, or that a joining node reports as in flight."""
         key = (node, operation.resource)
         if evidence.activates(operation) and evidence.needs_claims(operation.agent):
+            if operation.action == "start" and key not in self._claims:
+                self._first_starts[key] = operation.transition_key
             self._release_inside(operation.resource)
             self.put(evidence.after_request(self._claims.get(key), node, operation, self._traits.get(operation.agent)))
             self.unanswered[key] = operation.transition_key
@@ -114,7 +118,10 @@ class Ledger:
         self.unanswered.pop(key, None)
         if not operation.interval_ms:
             newest[operation.resource] = result.call_id
-        if claim := evidence.after_result(self._claims.get(key), node, result):
+        is_first_start = self._first_starts.pop(key, None) == operation.transition_key
+        if is_first_start and result.status is OperationStatus.NOT_INSTALLED:
+            self.release(key)
+        elif claim := evidence.after_result(self._claims.get(key), node, result):
             self.put(replace(claim, saved=""))
         elif operation.action == "stop":
             self.release(key)

@@ -2,7 +2,6 @@
 
 import pytest
 
-from cib.property_requests import set_property
 from crmd.messages import CleanupResource
 from lab.simulator.checks.resources import ResourceWatch
 from manage.status.queries import active_nodes
@@ -23,8 +22,8 @@ def clone(monkeypatch):
     return running(CLONE, NOT_ON_N2)
 
 
-def running(service=GROUP, constraints=HOME):
-    text = cib(service, stonith=True, nodes=NODES)
+def running(service=GROUP, constraints=HOME, *, stonith=True):
+    text = cib(service, stonith=stonith, nodes=NODES)
     cluster = running_cluster(*NODES, cib=text.replace("<constraints/>", f"<constraints>{constraints}</constraints>"))
     cluster.trace.clear()
     return cluster
@@ -157,8 +156,7 @@ def test_a_clone_is_recovered_where_it_should_run(clone):
 
 
 def test_retries_do_not_delay_the_stop_after_a_loss_of_quorum():
-    cluster = running(constraints=HOME.replace("n3", "n1"))
-    change(cluster, set_property("stonith-enabled", "false"))
+    cluster = running(constraints=HOME.replace("n3", "n1"), stonith=False)
     break_during_maintenance(cluster, "n1")
     del cluster.results["n1", "db", "stop"]
     for name in ("n2", "n3"):
