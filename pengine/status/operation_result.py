@@ -17,6 +17,7 @@ from pengine.constants import (
     RESET_REMOTE,
     RESTART,
     RESTART_CONTAINER,
+    STANDBY,
     STARTED,
     STOPPED,
     UNKNOWN,
@@ -252,7 +253,9 @@ class OperationReader:
             if probe or self.expected == RC_NOT_RUNNING or not resource.managed:
                 self.status = DONE
                 resource.found.orig_role = STOPPED
-                self.reaction = IGNORE
+                # The probe at the end of maintenance is no cleanup, so the node stays in standby.
+                if not (probe and self.reaction == STANDBY and self.cluster.state.as_run):
+                    self.reaction = IGNORE
                 resource.placement.next_role = UNKNOWN
         elif self.rc == RC_PROMOTED:
             if probe and self.rc != self.expected:

@@ -52,3 +52,18 @@ def test_only_a_cleanup_lifts_the_block(failure, scopes, dc_changes):
 
     ask(cluster, CleanupResource(2, "db"))
     assert cluster.where("db") == ["n3"]
+
+
+@pytest.mark.parametrize("scope", ["cluster", "node"])
+@pytest.mark.parametrize("policy", ["standby", "stop"])
+def test_other_lasting_failure_policies_survive_too(policy, scope):
+    cluster = running(group("service", dummy("db").replace("timeout=", f'on-fail="{policy}" timeout=')))
+    cluster.process_dies("n3", "db")
+    cluster.run(12_000)
+    cluster.trace.clear()
+    set_maintenance(cluster, scope, on=True)
+    set_maintenance(cluster, scope, on=False)
+    assert_undisturbed(cluster)
+
+    ask(cluster, CleanupResource(2, "db"))
+    assert cluster.where("db") == ["n3"]
