@@ -118,12 +118,13 @@ from heartbeat.messages import (
     SettingsChanged,
     StillHere,
     StopRequested,
+    TcpUnavailable,
     Transmit,
     ViewInstalled,
     ViewLost,
     Welcome,
 )
-from ipc.status_notices import OTHER, Notices
+from ipc.status_notices import OTHER, TCP_UNAVAILABLE, Notices, Topic
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from stonith.fencer import Fencer
@@ -154,6 +155,7 @@ class Controller:
         self._dc: DcTerm | None = None
         self._handover = EarlierTerms(settings.last_transition)
         self._published_state: ClusterState | None = None
+        self._tcp_unavailable = TcpUnavailable()
 
     # Public interface
 
@@ -279,6 +281,8 @@ class Controller:
             dc.coordinator.advice if dc is not None else {},
         )
         notices |= status_warnings.startup_notices(membership.startup_wait, membership.quorum)
+        if peers := self._tcp_unavailable.peers:
+            notices[self._tcp_unavailable.describe(self._me)] = Topic(TCP_UNAVAILABLE, peers)
         return notices | status_warnings.edit_notices(edits) if (edits := self.pending_edits) else notices
 
     def _all_support(self, ability: str) -> bool:
@@ -392,6 +396,8 @@ class Controller:
             case SettingsChanged(settings):
                 member.membership.settings = settings
                 member.cib.apply_settings(settings)
+            case TcpUnavailable():
+                self._tcp_unavailable = message
             case StopRequested(reason):
                 member.leaving.request(reason, now)
             case ReloadResult():

@@ -183,6 +183,10 @@ class LinkNow(msgspec.Struct, frozen=True):
     named: tuple[str, ...] = ()
     """The peer addresses in ha.cf. Empty for multicast and broadcast links."""
     narrow: tuple[NarrowPath, ...] = ()
+    tcp_port: int = 0
+    """The link's TCP port, or 0 if the node or a relaying node runs an older version."""
+    tcp_blocked: tuple[str, ...] = ()
+    """The peers in `heard` that did not accept a new TCP connection."""
 
 
 class RefusedSender(msgspec.Struct, frozen=True):

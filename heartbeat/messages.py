@@ -210,6 +210,20 @@ class LongPause(msgspec.Struct, frozen=True, tag=True):
     text: str
 
 
+class TcpUnavailable(msgspec.Struct, frozen=True, tag=True):
+    """Lists the members that send heartbeats but have no TCP connection to this node. It is only displayed."""
+
+    peers: tuple[str, ...] = ()
+    ports: tuple[int, ...] = ()
+
+    def describe(self, node: str) -> str:
+        """Return the warning for the administrator. `node` is the local node."""
+        return (
+            f"{node} exchanges heartbeats with {', '.join(self.peers)} but has no TCP connection. "
+            f"Open TCP port {' and '.join(map(str, self.ports))} in the firewalls of these nodes."
+        )
+
+
 class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     """Tells the controller which nodes are still stopping their resources after their heartbeat daemon died.
 
@@ -274,6 +288,7 @@ HeartbeatToController = (
     | SelfResets
     | SettingsChanged
     | LongPause
+    | TcpUnavailable
     | StopRequested
     | ReloadResult
     | SupervisorToChild

@@ -47,6 +47,7 @@ from heartbeat.messages import (
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import (
     UNDERSTANDS_ECHO,
+    UNDERSTANDS_FRAGMENTS,
     UNDERSTANDS_LAST_WORDS,
     Denial,
     Denied,
@@ -64,6 +65,8 @@ from heartbeat.quorum.state import QuorumState
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
     CloseLink,
+    Fragment,
+    FragmentAck,
     LifeChanged,
     MembersChanged,
     MembersLost,
@@ -348,7 +351,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         effects += self._quorum_state.start_incarnation(me, self._detector, now, has_moved=self._identity.has_moved)
         effects += self._run_session(LifeChanged(me), now)  # closes the previous incarnation's connections
-        self._session = Session(me, self._message_max)
+        self._session = Session(me, self._message_max, self._fragments_understood)
         began = self._membership.begin(self._quorum_state.nodes, self._is_ready, now)
         return [*effects, *self._membership_effects(began, now)]
 
@@ -474,6 +477,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             return self._on_heartbeat(packet, now)
         if isinstance(packet, LastWord):
             return self._on_crash_announcement(packet, now)
+        if isinstance(packet, Fragment | FragmentAck):
+            return self._run_session(packet, now)
         return self._membership_effects(self._membership.packet(packet, now), now)
 
     def _on_own_name(self, sender: Member) -> list[Effect]:
@@ -643,6 +648,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     # messages between controllers
 
+    def _fragments_understood(self) -> bool:
+        return all(heartbeat.understands >= UNDERSTANDS_FRAGMENTS for heartbeat in self._detector.heard.values())
+
     def _run_session(self, event: SessionEvent, now: Milliseconds) -> list[Effect]:
         if self._session is None or self._lifecycle is Lifecycle.BEGINNING:
             return []
@@ -651,6 +659,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             match effect:
                 case Delivered():
                     effects.append(ToController(effect))
+                case Fragment() | FragmentAck():
+                    effects.append(SendDatagram((effect.to.name,), effect))
                 case StreamBroken(peer, reason):
                     effects += self._detector.suspect(peer, reason, now)
                     effects += self._membership_effects(self._membership.on_peer_lost(now), now)

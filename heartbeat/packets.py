@@ -10,6 +10,7 @@ import msgspec
 
 from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import Engine, Member, PeerState, View
+from heartbeat.session.messages import FallbackPacket
 
 NodeStatus = Literal["starting", "active", "leaving"]
 """A node's status: not in a view, in a view, or leaving cleanly after stopping its resources."""
@@ -20,6 +21,7 @@ UNDERSTANDS_IPV6 = 2
 """The feature level that adds IPv6 and MTU probes."""
 UNDERSTANDS_ECHO = 3
 UNDERSTANDS_ENGINES = 4
+UNDERSTANDS_FRAGMENTS = 5
 
 NO_ARBITER, COUNTS_ON_ARBITER, WITHOUT_ARBITER = 0, 1, 2
 """A node's arbiter mode (`heartbeat.tiebreak`).
@@ -239,7 +241,7 @@ class Denied(msgspec.Struct, frozen=True, tag="d", array_like=True):
     denial: Denial
 
 
-Packet = Heartbeat | Propose | Accept | Refuse | Withdraw | Install | LastWord | Denied
+Packet = Heartbeat | Propose | Accept | Refuse | Withdraw | Install | LastWord | Denied | FallbackPacket
 
 
 class SizeProbe(msgspec.Struct, frozen=True, tag="s", array_like=True):

@@ -27,6 +27,8 @@ STARTUP_WAIT = "startup-wait"
 """The code of the notice that the cluster waits for the nodes in `subjects` until `initdead` expires."""
 CIB_EDIT = "cib-edit"
 """The code of a notice that cib.xml was edited on a running node, which is its subject."""
+TCP_UNAVAILABLE = "tcp-unavailable"
+"""The code of a notice that the DC has no TCP connection to its subjects."""
 
 
 def state_topic(name: str) -> Topic:

@@ -4,6 +4,7 @@ import msgspec
 
 from heartbeat.messages import Member, PeerState
 from heartbeat.packets import Denial, Origin
+from heartbeat.session.messages import FallbackPacket
 
 GROUP = "pacekeeper"
 CRASH_ANNOUNCER_GROUP = "pacekeeper-last-words"
@@ -76,6 +77,8 @@ class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
     origin: Origin | None = None
     denials: tuple[Denial, ...] = ()
     """The incarnations in the group with which the sender will not form a view."""
+    understands: int = 0
+    """The sender's feature level, as in a heartbeat."""
 
 
 class Goodbye(msgspec.Struct, frozen=True, tag="g", array_like=True):
@@ -121,4 +124,4 @@ class Carried(msgspec.Struct, frozen=True, tag="c", array_like=True):
     """Whether this is a placeholder for the next message on the sender's TCP stream."""
 
 
-GroupMessage = Standing | Goodbye | Silent | Unheard | Carried
+GroupMessage = Standing | Goodbye | Silent | Unheard | Carried | FallbackPacket

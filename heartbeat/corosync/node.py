@@ -59,9 +59,17 @@ from heartbeat.messages import (
     ViewInstalled,
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
-from heartbeat.packets import Denial, LastWord
+from heartbeat.packets import UNDERSTANDS_FRAGMENTS, Denial, LastWord
 from heartbeat.quorum.watchdog_fencing import ResetPromise
-from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, StreamBroken
+from heartbeat.session.messages import (
+    CloseLink,
+    Fragment,
+    FragmentAck,
+    PeerLinkDown,
+    PeerLinkUp,
+    SegmentReceived,
+    StreamBroken,
+)
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
     ChildAttached,
@@ -129,7 +137,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _reset_incarnation_state(self) -> None:
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
-        self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
+        self._delivery = GroupDelivery(
+            self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms, self._fragments_understood
+        )
         self._has_joined = False
         self._denials: dict[Process, Denial] = {}
         self._process: Process | None = None
@@ -437,6 +447,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return self._declared_silent(processes, now)
             case Carried():
                 return self._on_carried(sender, message, now)
+            case Fragment() | FragmentAck():
+                if self._views.incarnation_of(sender) != message.sender:
+                    return []
+                return self._route_delivery_effects(self._delivery.stream(message, now))
 
     def _on_carried(self, sender: Process, message: Carried, now: Milliseconds) -> list[CorosyncEffect]:
         self._views.record_activity(sender, now, is_busy=message.more)
@@ -577,6 +591,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             answers=tuple(peer.sequence if peer.sender in vouched else 0 for peer in asked),
             origin=self._identity.origin,
             denials=self._current_denials(),
+            understands=UNDERSTANDS_FRAGMENTS,
         )
         self._owes_answer = False
         self._promise.sent(self._standing.sequence, now)
@@ -683,12 +698,17 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return self._reset(reason)
         return self._supervise(ControllerTold(message), now)
 
+    def _fragments_understood(self) -> bool:
+        return all(peer.understands >= UNDERSTANDS_FRAGMENTS for peer in self._views.peers.values())
+
     def _route_delivery_effects(self, delivery: list[DeliveryEffect]) -> list[CorosyncEffect]:
         effects: list[CorosyncEffect] = []
         for effect in delivery:
             match effect:
                 case Delivered():
                     effects.append(ToController(effect))
+                case Fragment() | FragmentAck():
+                    effects.append(Multicast(effect))
                 case StreamBroken(peer, reason):
                     self._views.renew()
                     text = f"Forming a new cluster membership after a communication failure with {peer.name}: {reason}"

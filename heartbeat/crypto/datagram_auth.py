@@ -3,6 +3,9 @@
 The layout is `PK`, version 1, key number, name length, sender name, generation (8 bytes), salt (16 bytes), sequence
 number (8 bytes) and the protected payload. Each incarnation has a random salt. A node that loses its disk may repeat a
 generation, but it never reuses an AES-GCM key and nonce.
+
+Version 2 has the same layout, and is encrypted whatever the key's method. It is for controller messages, which may
+contain passwords and would be readable by the whole subnet on a broadcast or multicast link.
 """
 
 import struct
@@ -25,6 +28,7 @@ _LAST_SEQUENCES = 1 << 48
 """The first sequence number reserved for crash announcements. A million datagrams per second reach it in 9 years."""
 
 _MAGIC = b"PK\x01"
+_CONFIDENTIAL_MAGIC = b"PK\x02"
 _PREFIX = struct.Struct(">3sBB")
 _INCARNATION = struct.Struct(">Q16sQ")
 
@@ -63,12 +67,13 @@ class DatagramSealer:
         name = self._me.name.encode()
         self._prefix = _PREFIX.pack(_MAGIC, key.number, len(name)) + name
         self._seal = derive_seal(key, _context(self._me, self._salt))
+        self._confidential_seal = _derive_confidential_seal(key, self._me, self._salt)
 
-    def seal(self, payload: bytes) -> bytes:
+    def seal(self, payload: bytes, *, is_confidential: bool = False) -> bytes:
         """Return an authenticated datagram with the payload and the next sequence number."""
         self._sequence += 1
         assert self._sequence < _LAST_SEQUENCES, "a packet sequence number must not be used twice with the same key"
-        return self._seal_as(self._sequence, payload)
+        return self._seal_as(self._sequence, payload, is_confidential=is_confidential)
 
     def seal_last(self, payloads: Iterable[bytes]) -> tuple[bytes, ...]:
         """Prepare authenticated datagrams for a helper process to send, in order, if this daemon crashes.
@@ -82,8 +87,11 @@ class DatagramSealer:
         self._last_sequence += len(sealed)
         return sealed
 
-    def _seal_as(self, sequence: int, payload: bytes) -> bytes:
+    def _seal_as(self, sequence: int, payload: bytes, *, is_confidential: bool = False) -> bytes:
         header = self._prefix + _INCARNATION.pack(self._me.generation, self._salt, sequence)
+        if is_confidential:
+            header = _CONFIDENTIAL_MAGIC + header.removeprefix(_MAGIC)
+            return header + self._confidential_seal.seal(sequence, header, payload)
         return header + self._seal.seal(sequence, header, payload)
 
 
@@ -142,8 +150,9 @@ class DatagramOpener:
         known = self._senders.get(member.name)
         same = known if known is not None and known.matches(member, salt, number) else None
         seal = same.seal if same is not None else derive_seal(key, _context(member, salt))
+        used = _derive_confidential_seal(key, member, salt) if header.startswith(_CONFIDENTIAL_MAGIC) else seal
         try:
-            payload = seal.open(sequence, header, data[len(header) :])
+            payload = used.open(sequence, header, data[len(header) :])
         except BadSeal as error:
             raise DatagramRefused(str(error)) from None
         return VerifiedDatagram(member, payload, salt, sequence, number, seal)
@@ -233,6 +242,10 @@ def _context(member: Member, salt: bytes) -> bytes:
     return b"datagram " + member.name.encode() + b" " + str(member.generation).encode() + b" " + salt
 
 
+def _derive_confidential_seal(key: Key, member: Member, salt: bytes) -> Seal:
+    return derive_seal(Key(key.number, "aes256-gcm", key.secret), b"confidential " + _context(member, salt))
+
+
 def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
     try:
         magic, number, length = _PREFIX.unpack_from(data)
@@ -240,7 +253,7 @@ def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
         generation, salt, sequence = _INCARNATION.unpack_from(data, _PREFIX.size + length)
     except (struct.error, UnicodeDecodeError):
         raise DatagramRefused("not a Pacekeeper datagram") from None
-    if magic != _MAGIC or not name or len(data) > DATAGRAM_BYTES_MAX:
+    if magic not in (_MAGIC, _CONFIDENTIAL_MAGIC) or not name or len(data) > DATAGRAM_BYTES_MAX:
         raise DatagramRefused("not a Pacekeeper datagram")
     header = data[: _PREFIX.size + length + _INCARNATION.size]
     return number, Member(name, generation), salt, sequence, header

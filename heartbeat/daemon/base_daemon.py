@@ -48,6 +48,7 @@ from heartbeat.ip_addresses import with_port
 from heartbeat.messages import STACK_NAMES, Engine, LinkStatus, LongPause, Member, Status
 from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.network.rejected_packets import Refusals
+from heartbeat.network.tcp_port_check import UnconnectedPeers, with_port_checks
 from heartbeat.network.tcp_streams import StreamHub, StreamLink
 from heartbeat.realtime_scheduling import PRIORITY_DEFAULT, become_realtime, boot_clock
 from heartbeat.session.messages import CloseLink, SendSegment
@@ -148,6 +149,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._streams = StreamHub(
             keys, config.streamport, config.deadtime, self.queue_event, self._count_refusal, os.urandom, config.engine
         )
+        self._unconnected = UnconnectedPeers(self._streams)
         self._keys = KeyRing(keys, self._streams, self._crash_announcer)
         self._lock = WrappingKeyPair()
         self._taking = asyncio.Lock()
@@ -337,7 +339,10 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
             if isinstance(ready, PreparedReload):
                 self._apply_config(ready, take)
         if take.trial:
-            return msgspec.structs.replace(answer, now=await self._snapshot())
+            snapshot = await self._snapshot()
+            if take.change is None:
+                snapshot = await with_port_checks(snapshot, self._streams, self._place.name)
+            return msgspec.structs.replace(answer, now=snapshot)
         level: Level = "notice" if answer.ok else "error"
         for text in describe_reload(answer):
             self.note(Note(level, "config.taken" if answer.ok else "config.refused", text))
@@ -425,6 +430,16 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
         self._check_links(self._alive_at)
         interval_ms = min(TICK_MS_MAX, self._lost_after_ms / 4)
         self._timers["shell.tick"] = asyncio.get_running_loop().call_later(interval_ms / 1000, self._tick)
+        self._report_unconnected_peers()
+
+    def _report_unconnected_peers(self) -> None:
+        before = self._unconnected.report
+        self._unconnected.update(() if self._layer.view is None else self._layer.view.names, self._alive_at)
+        report = self._unconnected.report
+        if report.peers and report != before:
+            self.note(Note("warning", "stream.unavailable", report.describe(self._place.name)))
+        if report.peers or before.peers:  # repeated, because the controller may have restarted
+            self._control.to_controller(report)
 
     def _update_crash_announcer_if_due(self) -> None:
         """Send fresh crash notices to the helper process that transmits them if this daemon dies.

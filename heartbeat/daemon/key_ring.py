@@ -10,6 +10,7 @@ from heartbeat.daemon.crash_announcer_process import CrashAnnouncerProcess
 from heartbeat.messages import Member
 from heartbeat.network.tcp_streams import StreamHub
 from heartbeat.packets import Echo, OtherEngine, Packet, SizePacket
+from heartbeat.session.messages import Fragment
 from heartbeat.tiebreak.messages import Ask
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -55,4 +56,6 @@ class KeyRing:
 
     def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
         """Return an authenticated datagram containing the packet, or None while the messaging layer is restarting."""
-        return None if self._sealer is None else self._sealer.seal(_encode(packet))
+        if self._sealer is None:
+            return None
+        return self._sealer.seal(_encode(packet), is_confidential=isinstance(packet, Fragment))

@@ -81,7 +81,7 @@ class StreamHub:
         self._refuse = refuse
         self._random_bytes = random_bytes
         self._me: Member | None = None
-        self._links: Sequence[StreamLink] = []
+        self.links: Sequence[StreamLink] = []
         self._ends: dict[int, StreamEnd] = {}
         """Established connections by link number."""
         self._unproven: set[StreamEnd] = set()
@@ -105,13 +105,13 @@ class StreamHub:
         Close connections on links that are no longer listed. Also close connections whose local address has
         disappeared or has moved to another interface, because they would hang. Raises OSError.
         """
-        self._links = links
+        self.links = links
         for end in list(self._ends.values()):
             is_outdated = end.udp is not None and (end.udp not in links or end.udp.index != end.index)
             if is_outdated or not self._is_local_address(end.own):
                 end.abort()
         async with self._opening:
-            places = dict.fromkeys(self._listen_address(link, link.local) for link in self._links if link.local)
+            places = dict.fromkeys(self._listen_address(link, link.local) for link in self.links if link.local)
             for place in self._servers.keys() - places.keys():
                 self._servers.pop(place).close()
             loop = asyncio.get_running_loop()
@@ -218,6 +218,22 @@ class StreamHub:
         """Return the sorted names of the peers that have a connection on this link."""
         return tuple(sorted({end.peer.name for end in self._ends.values() if end.udp is link and end.peer is not None}))
 
+    def all_connected_peers(self) -> set[str]:
+        """Return the names of the peers that have a connection on any link."""
+        return {end.peer.name for end in self._ends.values() if end.peer is not None}
+
+    def port(self, link: StreamLink) -> int:
+        """Return the TCP port that the nodes use on a link."""
+        return self._streamport or link.port
+
+    async def connect_socket(self, sock: socket.socket, link: StreamLink, address: str, timeout_s: float) -> bool:
+        """Connect a socket to a peer over a link, and return whether it is bound to the interface. Raises OSError."""
+        is_bound = _bind_to_device_if_needed(sock, link, address)
+        sock.bind(socket_address(link.local, 0, link.device))
+        async with asyncio.timeout(timeout_s):
+            await asyncio.get_running_loop().sock_connect(sock, self._listen_address(link, address))
+        return is_bound
+
     def close(self) -> None:
         """Close all listeners and connections, discarding queued data."""
         for server in self._servers.values():
@@ -231,7 +247,7 @@ class StreamHub:
     @property
     def handshake_s(self) -> float:
         """The handshake timeout in seconds."""
-        return HANDSHAKE_S_MAX * (1 + max((len(link.heard) for link in self._links), default=0) // 20)
+        return HANDSHAKE_S_MAX * (1 + max((len(link.heard) for link in self.links), default=0) // 20)
 
     def established(self, end: "StreamEnd", peer: Member) -> None:
         """Register an authenticated TCP connection, and make it available for delivering messages to that peer."""
@@ -264,18 +280,15 @@ class StreamHub:
 
     # helpers
 
-    def _port(self, link: StreamLink) -> int:
-        return self._streamport or link.port
-
     def _listen_address(self, link: StreamLink, address: str) -> SocketAddress:
         """Return the socket address at which the node with `address` accepts streams on a link."""
         if is_ipv6(address):
-            return address, self._port(link), 0, link.index if is_link_local(address) else 0
-        return address, self._port(link)
+            return address, self.port(link), 0, link.index if is_link_local(address) else 0
+        return address, self.port(link)
 
     def _is_local_address(self, own: SocketAddress) -> bool:
         """Return whether a connection's local address still exists on this machine."""
-        device = next((link.device for link in self._links if own[3:] == (link.index,)), "")
+        device = next((link.device for link in self.links if own[3:] == (link.index,)), "")
         return is_local(own[0], device)
 
     def _handshake(self, expected: str | None) -> StreamHandshake | None:
@@ -299,13 +312,10 @@ class StreamHub:
         path = link.narrow.get(name)
         sock = socket.socket(family_of(link.local), socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
         try:
-            is_bound = _bind_to_device_if_needed(sock, link, heard.address)
             if path is not None:  # TCP announces the segment size to the peer, so it applies in both directions
                 segment = path.passes - ip_header_bytes(heard.address) - TCP_HEADER_BYTES
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)
-            sock.bind(socket_address(link.local, 0, link.device))
-            async with asyncio.timeout(self.handshake_s):
-                await loop.sock_connect(sock, self._listen_address(link, heard.address))
+            is_bound = await self.connect_socket(sock, link, heard.address, self.handshake_s)
         except (OSError, TimeoutError, asyncio.CancelledError):
             sock.close()  # a later datagram from the peer triggers a retry
             return
@@ -323,7 +333,7 @@ class StreamHub:
         Match by the connection's local address first. The peer's address can be ambiguous, because a peer may use the
         same link-local address on several interfaces.
         """
-        heard = [link for link in self._links if peer in link.heard and link.heard[peer].address == address]
+        heard = [link for link in self.links if peer in link.heard and link.heard[peer].address == address]
         here = [link for link in heard if self._listen_address(link, link.local) == own]
         return next(iter(here if is_link_local(address) else here or heard), None)
 

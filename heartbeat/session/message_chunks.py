@@ -1,6 +1,7 @@
 """The sending and receiving ends of a stream of numbered message chunks between two nodes."""
 
 from collections import deque
+from collections.abc import Iterator
 
 from heartbeat.session.messages import Chunk
 from ipc.size_limits import MESSAGE_BYTES_MAX
@@ -70,6 +71,22 @@ class OutboundStream:
         if last:
             self._forget_first()
         return self._keep(Chunk(self._sequence + 1, view, last, False, ack, data))
+
+    @property
+    def acknowledged(self) -> int:
+        """The sequence number of the last chunk that the peer has acknowledged."""
+        return self._acknowledged
+
+    def unacknowledged(self, *, has_connection: bool) -> Iterator[Chunk]:
+        """Yield the chunks that the peer has not acknowledged, oldest first.
+
+        New chunks are created only without a connection, which would otherwise skip them. The next one calls `rewind`.
+        """
+        yield from self._kept
+        if not has_connection:
+            self._resend = 0
+            while self.can_send():
+                yield self.next_chunk(CHUNK_BYTES, 0)
 
     def _forget_first(self) -> None:
         self._queued_bytes -= len(self._queue.popleft()[1])

@@ -1,4 +1,4 @@
-"""The events and effects of the session core, and the segments that it sends over TCP."""
+"""The events and effects of the session core, and the segments that it sends."""
 
 import msgspec
 
@@ -44,6 +44,35 @@ class Chunk(msgspec.Struct, frozen=True, tag="c", array_like=True):
 
 
 Segment = Resume | Ack | Chunk
+
+# packets sent between two sessions while TCP makes no progress (`heartbeat.session.fallback`)
+
+
+class Fragment(msgspec.Struct, frozen=True, tag="f", array_like=True):
+    """A part of a chunk that fits into one datagram."""
+
+    sender: Member
+    to: Member
+    part: Chunk
+    """The chunk, with only the data of this fragment."""
+    offset: int
+    size: int
+    """The size of the whole chunk's data."""
+    burst: int = 0
+    """In the last fragment of a burst, the burst's number, which requests a `FragmentAck`. Otherwise 0."""
+
+
+class FragmentAck(msgspec.Struct, frozen=True, tag="k", array_like=True):
+    """Answers a burst of fragments, and acknowledges all chunks up to the sequence number `received`."""
+
+    sender: Member
+    to: Member
+    burst: int
+    received: int
+
+
+FallbackPacket = Fragment | FragmentAck
+"""As an event, a packet that has arrived. As an effect, a request to send it over the membership's channel."""
 
 # events
 
@@ -104,7 +133,15 @@ class LifeChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 SessionEvent = (
-    PeerLinkUp | PeerLinkDown | SegmentReceived | SendPayload | MembersChanged | MembersLost | LifeChanged | TimerFired
+    PeerLinkUp
+    | PeerLinkDown
+    | SegmentReceived
+    | SendPayload
+    | MembersChanged
+    | MembersLost
+    | LifeChanged
+    | TimerFired
+    | FallbackPacket
 )
 
 # effects
@@ -139,4 +176,4 @@ class StreamBroken(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
-SessionEffect = SendSegment | CloseLink | Delivered | StreamBroken | SetTimer | CancelTimer | Note
+SessionEffect = SendSegment | CloseLink | Delivered | StreamBroken | SetTimer | CancelTimer | Note | FallbackPacket

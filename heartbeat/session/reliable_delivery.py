@@ -1,18 +1,23 @@
 """Reliable, ordered delivery of controller messages over redundant connections (pure core).
 
 Each ordered pair of incarnations has one stream of numbered chunks. The sender keeps unacknowledged chunks, so the
-stream continues on another connection without loss or duplication. A message is delivered only within the view in which
-it was sent. See docs/design/membership.md.
+stream continues on another connection without loss or duplication. While no connection makes progress, the chunks also
+travel over the membership's channel (`heartbeat.session.fallback`). A message is delivered only within the view in
+which it was sent. See docs/design/membership.md.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator
 
 from heartbeat.messages import Delivered, Member, View
+from heartbeat.session.fallback import STALL_MS, FallbackSender, Reassembly
 from heartbeat.session.message_chunks import CHUNK_BYTES, InboundStream, OutboundStream
 from heartbeat.session.messages import (
     Ack,
     Chunk,
     CloseLink,
+    FallbackPacket,
+    Fragment,
+    FragmentAck,
     LifeChanged,
     MembersChanged,
     MembersLost,
@@ -43,12 +48,13 @@ ACK_AT_ONCE_BYTES = 256 * 1024
 
 TURN_TIMER = "session.turn"
 ACK_TIMER = "session.ack"
+STALL_TIMER = "session.stall"
 
 
 class _Peer:
     """The message streams and TCP connections to one peer. They are replaced when that peer restarts."""
 
-    def __init__(self, member: Member, message_max: int) -> None:
+    def __init__(self, me: Member, member: Member, message_max: int) -> None:
         self.member = member
         self.outbound = OutboundStream(message_max)
         self.inbound = InboundStream(message_max)
@@ -58,6 +64,19 @@ class _Peer:
         """The connections on which the peer has sent `Resume`. Only these can carry the outbound stream."""
         self.active: int | None = None
         """The connection that carries the outbound stream. The peer may choose a different one for its own."""
+        self.fallback = FallbackSender(me, member)
+        self.reassembly = Reassembly()
+
+    def acknowledge(self, received: int) -> bool:
+        """Discard acknowledged chunks. Return False if the peer acknowledged a chunk that was never sent."""
+        before = self.outbound.acknowledged
+        is_valid = self.outbound.acknowledge(received)
+        if self.outbound.acknowledged > before:
+            self.fallback.on_progress()
+        return is_valid
+
+    def unacknowledged(self) -> Iterator[Chunk]:
+        return self.outbound.unacknowledged(has_connection=self.active is not None)
 
 
 class Session:
@@ -66,8 +85,14 @@ class Session:
     Messages are delivered at most once, in order, and only during the cluster membership in which they were sent.
     """
 
-    def __init__(self, me: Member, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """Create the messaging session of the local member `me`, for messages of up to `message_max` bytes."""
+    def __init__(
+        self, me: Member, message_max: int = MESSAGE_BYTES_MAX, can_fall_back: Callable[[], bool] = lambda: False
+    ) -> None:
+        """Create the messaging session of the local member `me`, for messages of up to `message_max` bytes.
+
+        `can_fall_back` returns whether all nodes that would receive a `Fragment` support it.
+        """
+        self._can_fall_back = can_fall_back
         self._me = me
         self._message_max = message_max
         self._peers: dict[str, _Peer] = {}
@@ -75,6 +100,7 @@ class Session:
         self._newest_view = 0
         self._turn_asked = False
         self._ack_asked = False
+        self._stall_asked = False
 
     def handle(self, event: SessionEvent, now: Milliseconds) -> list[SessionEffect]:
         """Update the message streams for one event.
@@ -98,11 +124,15 @@ class Session:
             case LifeChanged(me):
                 self._start_incarnation(me, effects)
             case TimerFired(name):
-                self._timer(name, effects)
+                self._timer(name, now, effects)
+            case Fragment() | FragmentAck():
+                self._on_fallback_packet(event, now, effects)
         if not isinstance(event, PeerLinkUp | PeerLinkDown | SegmentReceived):
             self._send_turn(self._peers.values(), now, effects)
+            self._send_bursts(self._peers.values(), now, effects)
         elif (peer := self._known(event.peer)) is not None:
             self._send_turn((peer,), now, effects)  # the others have nothing to send, or wait for their turn
+            self._send_bursts((peer,), now, effects)
         return effects
 
     @property
@@ -130,7 +160,7 @@ class Session:
         old = self._peers.get(member.name)
         if old is not None:
             effects += [CloseLink(old.member, link, "the peer has restarted") for link in old.links]
-        peer = _Peer(member, self._message_max)
+        peer = _Peer(self._me, member, self._message_max)
         self._peers[member.name] = peer
         return peer
 
@@ -168,6 +198,7 @@ class Session:
         peer = self._known(member)
         if peer is None or link not in peer.links:
             return
+        peer.fallback.stop()
         match segment:
             case Resume(received):
                 if self._acknowledged(peer, link, received, effects):
@@ -181,7 +212,7 @@ class Session:
                     self._chunk(peer, link, segment, now, effects)
 
     def _acknowledged(self, peer: _Peer, link: int, received: int, effects: list[SessionEffect]) -> bool:
-        if peer.outbound.acknowledge(received):
+        if peer.acknowledge(received):
             return True
         self._refuse(peer, link, f"the peer acknowledged chunk {received}, which was never sent", effects)
         return False
@@ -198,7 +229,11 @@ class Session:
     def _plan_ack(self, peer: _Peer, link: int, now: Milliseconds, effects: list[SessionEffect]) -> None:
         if peer.inbound.unacknowledged_bytes >= ACK_AT_ONCE_BYTES:
             effects.append(SendSegment(peer.member, link, Ack(received=peer.inbound.acknowledge())))
-        elif not self._ack_asked:
+        else:
+            self._delay_ack(now, effects)
+
+    def _delay_ack(self, now: Milliseconds, effects: list[SessionEffect]) -> None:
+        if not self._ack_asked:
             self._ack_asked = True
             effects.append(SetTimer(ACK_TIMER, Milliseconds(now + ACK_DELAY_MS)))
 
@@ -285,10 +320,12 @@ class Session:
             self._turn_asked = True
             effects.append(SetTimer(TURN_TIMER, now))
 
-    def _timer(self, name: str, effects: list[SessionEffect]) -> None:
+    def _timer(self, name: str, now: Milliseconds, effects: list[SessionEffect]) -> None:
         if name == TURN_TIMER:
             self._turn_asked = False
             self._rotate()
+        elif name == STALL_TIMER:
+            self._probe_stalled(now, effects)
         elif name == ACK_TIMER:
             self._ack_asked = False
             for peer in self._peers.values():
@@ -301,6 +338,63 @@ class Session:
         if self._peers:
             name = next(iter(self._peers))
             self._peers[name] = self._peers.pop(name)
+
+    # the fallback
+
+    def _send_bursts(self, peers: Iterable[_Peer], now: Milliseconds, effects: list[SessionEffect]) -> None:
+        """Continue the streams that use the fallback, and start the stall timeout for undelivered data."""
+        unwatched = []
+        for peer in peers:
+            if peer.outbound.is_delivered:
+                peer.fallback.due = None
+                continue
+            if peer.fallback.can_send and self._can_fall_back():
+                effects += peer.fallback.next_burst(peer.unacknowledged())
+            if peer.fallback.due is None and self._is_member(peer.member):
+                unwatched.append(peer)
+        if not unwatched or not self._can_fall_back():
+            return
+        due = Milliseconds(now + STALL_MS)
+        for peer in unwatched:
+            peer.fallback.due = due
+        if not self._stall_asked:
+            self._stall_asked = True
+            effects.append(SetTimer(STALL_TIMER, due))
+
+    def _probe_stalled(self, now: Milliseconds, effects: list[SessionEffect]) -> None:
+        later = []
+        for peer in self._peers.values():
+            if peer.fallback.due is None:
+                continue
+            if peer.fallback.due > now:
+                later.append(peer.fallback.due)
+                continue
+            peer.fallback.due = None
+            if self._is_member(peer.member) and self._can_fall_back():
+                effects += peer.fallback.probe(peer.unacknowledged())
+        self._stall_asked = bool(later)
+        if later:
+            effects.append(SetTimer(STALL_TIMER, min(later)))
+
+    def _on_fallback_packet(self, packet: FallbackPacket, now: Milliseconds, effects: list[SessionEffect]) -> None:
+        if packet.to != self._me or not self._is_member(packet.sender):
+            return
+        peer = self._peers.get(packet.sender.name) or self._replace(packet.sender, effects)
+        if peer.member != packet.sender:
+            return  # the sender has restarted
+        if isinstance(packet, FragmentAck):
+            if peer.acknowledge(packet.received):
+                peer.fallback.on_answer(packet.burst)
+        elif peer.inbound.partial_bytes > self._message_max:
+            effects.append(StreamBroken(peer.member, f"the peer sent a message of more than {self._message_max} bytes"))
+        else:
+            for chunk in peer.reassembly.add(packet, peer.inbound.received):
+                if (message := peer.inbound.accept(chunk)) is not None:
+                    self._deliver_or_hold(peer, *message, effects)
+            if packet.burst:
+                effects.append(FragmentAck(self._me, peer.member, packet.burst, peer.inbound.received))
+            # An acknowledgement over TCP ends the fallback, or reveals that the peer has closed the connection.
+            self._delay_ack(now, effects)
 
     # views
 

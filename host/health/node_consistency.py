@@ -308,17 +308,22 @@ def _links(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
                 )
                 advice = advise("Check the cable and the switch, and that no firewall blocks the link's UDP port")
                 yield Finding.of(WRONG, "machines.link-silent", text, remedy=advice, node=node, facts={"id": link.name})
-            alone = [name for name in others if name in link.heard and name not in link.connected and node < name]
-            if alone:
-                text = f"{node} and {', '.join(alone)} exchange heartbeats on {_shared_name(link, told)}"
-                port = (
-                    ("(set by streamport in ha.cf; by default, the same number as the link's UDP port)")
-                    if told.ring is None
-                    else "(694, or streamport in ha.cf)"
-                )
-                text += ", but have no TCP connection"
-                advice = advise(f"Open the cluster's TCP port {port} in the firewalls of both nodes")
-                yield Finding.of(WRONG, "machines.link-no-tcp", text, remedy=advice, node=node, facts={"id": link.name})
+            yield from _tcp_findings(node, link, told, [name for name in others if name in link.heard])
+
+
+def _tcp_findings(node: str, link: LinkNow, told: NodeSnapshot, peers: list[str]) -> Iterator[Finding]:
+    """Report the peers whose heartbeats arrive on a link, but that `node` cannot reach over TCP."""
+    port = str(link.tcp_port or "694 (or as set by streamport or udpport in ha.cf)")
+    name = _shared_name(link, told)
+    if unconnected := [peer for peer in peers if peer not in link.connected and node < peer]:
+        text = f"{node} and {', '.join(unconnected)} exchange heartbeats on {name}, but have no TCP connection"
+    elif blocked := [peer for peer in peers if peer in link.tcp_blocked and peer in link.connected]:
+        text = f"{node} cannot open a new connection to TCP port {port} of {', '.join(blocked)} on {name}"
+    else:
+        return
+    advice = advise(f"Open TCP port {port} in the firewalls of both nodes")
+    severity = WRONG if unconnected else RISK
+    yield Finding.of(severity, "machines.link-no-tcp", text, remedy=advice, node=node, facts={"id": link.name})
 
 
 def _shared_name(link: LinkNow | WaitingLink, told: NodeSnapshot) -> str:

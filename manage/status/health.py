@@ -89,7 +89,7 @@ def findings(
         *map(_about_leftover, leftovers),
     ]
     found += list(about_troubled(status, found))
-    found += list(about_notices(status, idle, found, reports))
+    found += list(about_notices(status, idle, found, reports, live))
     found += [*about_tolerated_failures(status), *about_monitors(status, unmonitored, disabled_monitors), *live]
     is_unchecked = any(each.code == "live.not-run" for each in live)
     in_maintenance = status.summary.maintenance_mode

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from cib.values.validation_reports import Report
-from ipc.status_notices import CIB_EDIT, Topic
+from ipc.status_notices import CIB_EDIT, TCP_UNAVAILABLE, Topic
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, Finding
 from manage.status.model import ClusterStatus
@@ -16,17 +16,22 @@ _COVERED_BY = {
     "no-quorum": {"quorum.lost", "quorum.partitioned"},
     "fencing-disabled": {"fencing.disabled"},
     "ticket-expired": {"tickets.expired"},
+    TCP_UNAVAILABLE: {"machines.link-no-tcp"},
 }
 """For a notice's code, the codes of the findings that report the same condition."""
 
 
 def about_notices(
-    status: ClusterStatus, idle: list[StoppedResources], found: Sequence[Finding], reports: Sequence[Report] = ()
+    status: ClusterStatus,
+    idle: list[StoppedResources],
+    found: Sequence[Finding],
+    reports: Sequence[Report] = (),
+    live: Sequence[Finding] = (),
 ) -> Iterator[Finding]:
-    """Yield a warning for each notice in the cluster status, unless a finding in `found` already reports the same
-    problem.
+    """Yield a warning for each notice in the cluster status, unless a finding in `found` or `live` already reports
+    the same problem.
     """
-    codes = {each.code for each in found}
+    codes = {each.code for each in (*found, *live)}
     failing = {name for each in found for name in each.resources}
     misconfigured = {str(each.facts["id"]) for each in found if each.code == "configuration.report"}
     stopped = {name for each in idle for name in each.names}

@@ -232,25 +232,6 @@ def test_a_third_node_can_be_added_while_the_cluster_runs(make_cluster: ClusterM
     assert "partition with quorum" in cluster.lab["node1"].run(["crm_mon", "-1"]).stdout
 
 
-def test_nodes_with_a_blocked_tcp_port_start_nothing_and_log_the_reason(make_cluster: ClusterMaker) -> None:
-    """A firewall that lets the datagrams pass, and not the streams."""
-    cluster = make_cluster(2, fencing=False, start=False)
-    rules = (
-        "add table inet fw\n"
-        "add chain inet fw in { type filter hook input priority 0; }\n"
-        "add rule inet fw in tcp dport 694 drop\n"
-    )
-    for name in cluster.names:
-        cluster.lab[name].run(["nft", "-f", "-"], stdin=rules)
-    cluster.lab.start()
-    logs = [cluster.lab[name].file("/var/log/ha-log") for name in cluster.names]
-    cluster.lab.wait_for("both say why", lambda: all("join.unheard" in log.read_text() for log in logs))
-    assert [entry for entry in read(cluster.lab.journal) if entry.what == "start-begin"] == []
-    for name in cluster.names:
-        cluster.lab[name].run(["nft", "delete", "table", "inet", "fw"])
-    cluster.wait_running(on="node1")
-
-
 @pytest.mark.both_engines(seconds=20)
 def test_a_controller_that_hangs_is_replaced(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)

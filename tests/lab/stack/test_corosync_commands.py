@@ -181,7 +181,7 @@ def test_health_reports_corosync_faults_and_second_link_allows_address_change() 
         assert "would not receive the change" in refused(site, "crm cluster rotate-key")
         site.do(FIREWALL.format("tcp dport 694 drop") + "\nnft add rule inet firewall in tcp sport 694 drop", "node3")
         site.do("heartbeat start", "node3")
-        site.says("crm cluster health", "but have no TCP connection", "TCP port (694")
+        site.says("crm cluster health", "but have no TCP connection", "TCP port 694")
         site.do(f"{NO_FIREWALL}; crm cluster stop", "node3")
 
         # With one of three off, no other one may go; and who missed a change of the list stays out.

@@ -236,3 +236,15 @@ def test_rejection_logging_is_rate_limited() -> None:
     assert told[0].text == "Rejected a packet from 10.0.0.9:694: wrong digest"
     assert told[1].text.endswith("(999 more rejected since the last such message)")
     assert refusals.total == len(notes)
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_confidential_datagram_is_encrypted_with_every_method(method: Method) -> None:
+    sealer = DatagramSealer(keys(method), ALICE, SALT)
+    opener = DatagramOpener(keys(method))
+    sealed = sealer.seal(b"password", is_confidential=True)
+    assert b"password" not in sealed
+    assert opener.open(sealed, "eth0").payload == b"password"
+    assert opener.open(sealer.seal(b"heartbeat"), "eth0").payload == b"heartbeat"
+    with pytest.raises(DatagramRefused):
+        DatagramOpener(keys(method, b"another-secret")).open(sealed, "eth0")

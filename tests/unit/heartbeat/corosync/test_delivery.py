@@ -76,7 +76,20 @@ def test_large_message_is_fragmented_if_no_stream_connects():
     assert max(len(each.payload) for each in group["n1"].said(Carried)) == PAYLOAD_BYTES
 
 
-def test_stalled_stream_ends_the_view_without_excluding_a_member():
+def test_stalled_stream_continues_through_the_group():
+    group = Group(2)
+    group.link(*group)
+    before = group["n1"].core.view
+    group.streams_flow = False
+    group["n1"].send(LONG)
+    group["n1"].send(b"after")
+    group.run(DEADTIME_MS + 100)
+    assert group["n2"].payloads == [LONG, b"after"]
+    assert group["n1"].core.view == before
+
+
+def test_stalled_stream_to_a_released_node_ends_the_view_without_excluding_a_member(monkeypatch):
+    monkeypatch.setattr("heartbeat.corosync.node.CorosyncNode._fragments_understood", lambda _: False)
     group = Group(2)
     group.link(*group)
     before, group.streams_flow = group["n1"].core.view, False
