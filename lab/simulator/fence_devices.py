@@ -50,8 +50,11 @@ BOOT_MS = (4000, 15000)
 LOGIN_MS = (100, 500)
 LATENCY_MS = (200, 1000)
 REPORT_MS = (0, 200)
-RETRANSMIT_MS = (2000, 3000, 4000, 5000, 2000, 3000, 1000)
-"""How long `ipmitool -I lanplus -N 2` waits after each unanswered packet, until the agent's 20 s timeout ends it."""
+_TRANSMITS_AT_S = (0, 2, 5, 9, 14, 16, 19)
+"""When `ipmitool -I lanplus -N 2` sends its request while it gets no reply."""
+_FALLBACK_AT_S = 14
+"""From this time on, ipmitool asks for IPMI 1.5, and fails even if the BMC replies."""
+_TIMEOUT_S = 20
 _EXCHANGE_MS = (5, 50)
 _POWER_WAIT_MS = 2000
 _POLL_MS = 1000
@@ -92,6 +95,8 @@ class Power:
         """The delay between a command's arrival at the device and its effect."""
         self.report_ms = REPORT_MS
         """The delay between an action and the agent's reply."""
+        self.cold_arp = 0.5
+        """The chance that the kernel holds a request while it retries ARP each second, instead of losing it."""
         self.interrupted_boots: Counter[str] = Counter()
         """How often a device has cut each node's power while the node was booting after an earlier fencing."""
         self._off: dict[str, set[str]] = {name: set() for name in (*cluster.scenario.nodes, *cluster.scenario.remotes)}
@@ -239,13 +244,22 @@ class Power:
         call.is_down = True
 
     def _contact(self, asking: SimulatedMachine, operation: Operation) -> Iterator[int]:
-        """Sleep until a request reaches the device. Paused disk I/O continues as soon as the disk is back."""
-        yield self._cluster.world.delay(*_EXCHANGE_MS)
-        for wait_ms in (250,) * 120 if _address(operation) == DISK else RETRANSMIT_MS:
+        """Sleep until a request reaches the device."""
+        world = self._cluster.world
+        is_disk = _address(operation) == DISK
+        is_queued = True if is_disk else None
+        yield world.delay(*_EXCHANGE_MS)
+        for second in range(_TIMEOUT_S):
             if self.is_reachable(asking.name, operation):
-                return
-            self._cluster.network.stopped[asking.name, _address(operation)] += 1
-            yield wait_ms
+                if second and is_queued is None:
+                    is_queued = world.chance(self.cold_arp)
+                if is_queued or second in _TRANSMITS_AT_S:
+                    if second >= _FALLBACK_AT_S and operation.agent.type == "fence_ipmilan":
+                        raise _AgentFailed("unable to establish a session")
+                    return
+            else:
+                self._cluster.network.stopped[asking.name, _address(operation)] += 1
+            yield 1000
         raise _AgentFailed("connection timed out")
 
     # Devices

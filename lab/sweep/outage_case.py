@@ -37,6 +37,8 @@ class OutageCase(Observer):
         self._machines = self.cluster.all_machines
         self._resets: Counter[str] = Counter()
         self._stops: list[str] = []
+        self._blocked_stops = 0
+        """The stops that hang on paused storage. Each can time out, which is a new reason for fencing."""
         self._began = 0
         self.cluster.observers = [self]
         self.cluster.agent_behaviour = self._operation_begins
@@ -99,6 +101,7 @@ class OutageCase(Observer):
         self.log(what)
         if operation.action == "stop":
             self._stops.append(what)
+            self._blocked_stops += APP in self._machines[node].resources.blocked
         elif rivals := [each for each in self._hosts() if each != node]:
             self.report(Harm.DOUBLE_START, f"{what} while it is active on {rivals[0]}")
 
@@ -152,7 +155,7 @@ class OutageCase(Observer):
         text = f"resets: {', '.join(sorted(resets.elements()))}"
         # A switch outage is a loss of every node, but the two nodes of a pair have only lost each other.
         losses = resets.total() if self.setup.is_power_fenced_pair else max(resets.values(), default=0)
-        if losses > outage.times:
+        if losses > max(outage.times, self._blocked_stops):
             self.report(Harm.REPEATED_RESET, text)
         if resets and (
             is_tolerated or outage.breaks_service or (outage.hides_bmcs and self.setup.is_power_fenced_pair)

@@ -49,11 +49,13 @@ def test_opposite_reboots_leave_both_nodes_off():
     assert pair.up_at(60_000) == []
 
 
-def test_an_agent_reaches_a_returning_device_with_its_next_retransmission():
+@pytest.mark.parametrize(("cold_arp", "off_at"), [(0, 10_000), (1, 7000)])
+def test_an_agent_reaches_a_returning_device_with_its_next_retransmission(cold_arp, off_at):
     pair = Pair()
+    pair.power.cold_arp = cold_arp
     pair.network.cut_for(pair.power.paths("n1"), 6000)
     pair.agent("n1", "off", "n2")
-    assert [pair.up_at(each) for each in (10_000, 10_300)] == [["n1", "n2"], ["n1"]]
+    assert [pair.up_at(each) for each in (off_at, off_at + 300)] == [["n1", "n2"], ["n1"]]
 
 
 @pytest.mark.parametrize("action", ["off", "status", "monitor", "list"])
