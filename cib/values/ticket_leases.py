@@ -15,6 +15,7 @@ from cib.values.scalars import is_true, leading_integer
 
 EXPIRES, LEASE = "expires", "lease-expires"
 BOOTH_AGENT = "booth-site"
+BOOTH_DIRECTORY = "/etc/booth"
 
 
 def lease_end(attributes: Mapping[str, str]) -> int | None:

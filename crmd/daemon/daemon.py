@@ -37,6 +37,7 @@ from crmd.alerts.dispatcher import AlertDispatcher
 from crmd.classic_import.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
 from crmd.corosync_conf import CorosyncConf
+from crmd.daemon.booth_renewals import BOOTH_CLIENT, record_missed_renewals
 from crmd.daemon.cib_persistence import Persistence
 from crmd.daemon.cib_validation_thread import ValidationThread
 from crmd.daemon.cli_server_process import ToolsProcess
@@ -276,6 +277,13 @@ class ControllerDaemon:
             self._task(self._incidents.run()),
             self._task(self._secrets.run()),
             self._task(monitor_live_edits(self._node, self._persistence, self._core, self._pump.post)),
+            self._task(
+                record_missed_renewals(
+                    lambda: self._core.document,
+                    lambda request: self._pump.post(ClientAsked(BOOTH_CLIENT, request, program=PROCESS)),
+                    self._log.note,
+                )
+            ),
             self._task(self._report_liveness()),
             *([self._task(self._corosync_conf.run())] if self._corosync_conf is not None else ()),
         ]
@@ -398,7 +406,7 @@ class ControllerDaemon:
                     self._drill_undo.on_reply(reply)
                 elif client == SECRETS_CLIENT:
                     self._secrets.on_reply(reply)
-                elif client != EDITS_CLIENT:
+                elif client not in (EDITS_CLIENT, BOOTH_CLIENT):
                     self._api.answer(client, reply)
             case StateChanged(state):
                 self._api.state_changed(state)

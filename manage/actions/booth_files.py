@@ -28,9 +28,11 @@ ticket = "{}"
     # A site that loses the ticket has this many seconds to stop its resources.
     acquire-after = {}
 """
+_RENEWAL = "    renewal-freq = 120\n"
+"""Allows for three lost renewals. Booth requires more than `timeout` times (`retries` + 1), which is 55 s."""
 _ACQUIRE_AFTER_S = 180
 """Allows for slow fencing. With SBD and fencing delays, a fencing can take more than two minutes."""
-_RELEASED_ACQUIRE_AFTER_S = 60
+_RELEASED_ACQUIRE_AFTER_S = (60, 180)
 
 
 class BoothFiles(Struct, frozen=True):
@@ -54,19 +56,20 @@ class BoothFiles(Struct, frozen=True):
 def create(sites: Iterable[str], arbitrators: Iterable[str], tickets: Sequence[str]) -> BoothFiles:
     """Return the files of a new geo cluster.
 
-    An existing key is kept, because other sites may already use it. So is the configuration that release 1.0.0 created
-    from the same arguments.
+    An existing key is kept, because other sites may already use it. So is a configuration that an earlier release
+    created from the same arguments.
     """
     settings = [("transport", "UDP"), ("port", "9929"), ("authfile", KEY)]
     settings += [*(("site", each) for each in sites), *(("arbitrator", each) for each in arbitrators)]
     text = "# This file must be the same on all nodes of all sites, and on the arbitrator. See boothd(8).\n"
     text += "".join(f'{name} = "{value}"\n' for name, value in settings)
-    conf, released = (
+    conf = (text + "".join(_TICKET.format(ticket, _ACQUIRE_AFTER_S) + _RENEWAL for ticket in tickets)).encode()
+    released = [
         (text + "".join(_TICKET.format(ticket, wait) for ticket in tickets)).encode()
-        for wait in (_ACQUIRE_AFTER_S, _RELEASED_ACQUIRE_AFTER_S)
-    )
-    if Path(CONF).exists() and read_whole(CONF, _BYTES_MAX) == released:
-        conf = released
+        for wait in _RELEASED_ACQUIRE_AFTER_S
+    ]
+    if Path(CONF).exists() and (existing := read_whole(CONF, _BYTES_MAX)) in released:
+        conf = existing
     key = read_whole(KEY, _BYTES_MAX) if Path(KEY).exists() else secrets.token_urlsafe(45).encode()
     return BoothFiles(conf, {KEY: key})
 

@@ -7,10 +7,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from cib.values.scalars import is_true, leading_integer
-from cib.values.ticket_leases import EXPIRES
+from cib.values.ticket_leases import BOOTH_DIRECTORY, EXPIRES
 from ipc.files.atomic_write import read_whole
 
-DIRECTORY = Path("/etc/booth")
+DIRECTORY = Path(BOOTH_DIRECTORY)
 _BYTES_MAX = 1 << 20
 _ROUNDING_S = 2
 """The `expires` of a manual ticket is a past or the current time, which booth may have rounded up."""

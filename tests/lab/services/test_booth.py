@@ -107,3 +107,21 @@ def test_only_the_automatic_ticket_expires_without_booth(lab: Lab) -> None:
     east.run(["crm", "-w", "resource", "start", "site"])
     lab.wait_for("booth has revoked the ticket", lambda: "revoked" in east.run([*show, "data"]).stdout)
     assert double_starts(read(lab.journal)) == []
+
+
+@pytest.mark.long(seconds=60, watches=("crmd/daemon/booth_renewals.py",))
+def test_the_ticket_survives_renewals_that_booth_cannot_write(lab: Lab) -> None:
+    east = lab["east"]
+    east.run(["booth", "grant", "-w", "data"])
+    lab.wait_for("db runs in the east", lambda: runs_at(lab, "east"))
+    before = read(lab.journal)
+    # boothd has inherited the PATH of agents.
+    east.run(["sh", "-ec", 'for tool in /run/*/commands/crm_ticket; do ln -sf /bin/false "$tool"; done'])
+
+    def lease_end() -> int:
+        return int(east.run(["cibadmin", "-Q"]).stdout.partition('lease-expires="')[2].partition('"')[0])
+
+    first = lease_end()
+    lab.wait_for("three renewals were recorded", lambda: lease_end() > first + 25)
+    assert "the CIB lacks the renewal" in east.run(["cat", "/var/log/ha-log"]).stdout
+    assert [each for each in read(lab.journal)[len(before) :] if "stop" in str(each)] == []

@@ -6,7 +6,8 @@ import pytest
 
 from cib.catalogue.supported_resource_classes import NAME
 from cib.document import Document
-from crmsh.tools import crm_simulate, crm_ticket
+from crmd.daemon.booth_renewals import missed_renewals
+from crmsh.tools import cibadmin, crm_simulate, crm_ticket
 from manage.actions import booth_files, booth_leases
 from manage.status.reader import read_status
 from pengine.scheduler import schedule
@@ -17,6 +18,7 @@ from tests.unit.crmsh.shell import run
 
 NOW = 1_800_000_000
 END = NOW + 600
+SITE = 305685262  # Booth's ID of the site 192.0.2.1
 BOOTH = '<group id="g-booth"><primitive id="booth" class="ocf" provider="pacemaker" type="booth-site"/></group>'
 
 
@@ -35,7 +37,7 @@ class Site:
         assert crm_ticket.main(f"-t T --force {options}".split()) == 0
 
     def booth_grants(self, expires):
-        self.ticket(f"-g -S owner --attr-value=7 -S expires --attr-value={expires} -S term --attr-value=0")
+        self.ticket(f"-g -S owner --attr-value={SITE} -S expires --attr-value={expires} -S term --attr-value=0")
 
     def may_run_at(self, now):
         self.now = now
@@ -128,5 +130,46 @@ def test_geo_init_allows_for_slow_fencing_but_keeps_a_released_file(tmp_path, mo
     arguments = ["192.0.2.1", "192.0.2.2"], [], ["T"]
     files = booth_files.create(*arguments)
     assert files.values("acquire-after") == ["180"]
-    (tmp_path / "booth.conf").write_bytes(released := files.conf.replace(b"= 180", b"= 60"))
-    assert booth_files.create(*arguments).conf == released
+    assert 3 * int(*files.values("renewal-freq")) < int(*files.values("expire"))
+    for wait in (b"= 60", b"= 180"):
+        released = files.conf.replace(b"    renewal-freq = 120\n", b"").replace(b"= 180", wait)
+        (tmp_path / "booth.conf").write_bytes(released)
+        assert booth_files.create(*arguments).conf == released
+
+
+def renewals(site, leader="192.0.2.1", suffix=""):
+    """Return the requests that follow from a listing in which the ticket lasts 300 s longer than in the CIB."""
+    expiry = time.strftime("%F %T", time.localtime(END + 300))
+    listing = f"ticket: S, leader: NONE\nticket: T, leader: {leader}, expires: {expiry}{suffix}\n"
+    return [request for _, request in missed_renewals(listing, Document.of(site.cib.read_bytes(), "CIB"))]
+
+
+def apply(site, request):
+    arguments = ["--modify", "--xpath", request.xpath, "--xml-text", request.xml.decode()]
+    cibadmin.main(arguments)
+
+
+def test_a_missed_renewal_extends_the_lease_to_the_time_that_booth_lists(site):
+    site.booth_grants(END)
+    apply(site, *renewals(site))
+    assert renewals(site) == []
+    assert site.may_run_at(END + 299)
+    assert not site.may_run_at(END + 300)
+
+
+@pytest.mark.parametrize(
+    "listed", [{"leader": "192.0.2.2"}, {"leader": "NONE"}, {"suffix": " (commit pending until 2027-01-15 09:00:00)"}]
+)
+def test_only_a_ticket_that_this_site_holds_is_extended(site, listed):
+    site.booth_grants(END)
+    assert renewals(site, **listed) == []
+
+
+@pytest.mark.parametrize("option", ["-r", "-g"])
+def test_a_missed_renewal_does_not_overwrite_a_later_change(site, option):
+    site.booth_grants(END)
+    (request,) = renewals(site)
+    site.ticket(option)
+    apply(site, request)
+    assert b"lease-expires" not in site.cib.read_bytes()
+    assert renewals(site) == []
