@@ -40,6 +40,8 @@ PREFIX = "membership-lock-"
 RENEW_S = 5.0
 STALE_S = 60.0
 """A claim that stays unchanged for this long is abandoned. A renewal can wait 30 seconds for a new DC."""
+ANSWER_S = 40.0
+"""The timeout of a request. After an unanswered renewal, the next one must still precede `STALE_S`."""
 WAIT_S_MAX = 1800.0
 HANDOVER_WAIT_S = 10.0
 """How long a procedure that has already made its plan waits for the lock."""
@@ -59,7 +61,7 @@ def locked(
     """
     with ExitStack() as stack:
         if _held.get() is None and _is_running_member():
-            lock = ClusterLock(purpose, _connect_locally, wait_s=wait_s)
+            lock = ClusterLock(purpose, wait_s=wait_s)
             stack.callback(lock.release)
             stack.callback(_held.reset, _held.set(lock))
             _wait(lock.try_claim, notify)
@@ -96,7 +98,7 @@ def kept_during_restart(nodes: Sequence[str]) -> Iterator[None]:
 def wait_until_free(notify: Callable[[str], None]) -> None:
     """Wait until no command holds the lock, before planning a drill or a rolling restart. Raises Failure."""
     if _is_running_member():
-        _wait(ClusterLock("", _connect_locally).holder, notify)
+        _wait(ClusterLock("").holder, notify)
 
 
 def hand_over(backend: Backend, purpose: str, record: Sequence[Request]) -> None:
@@ -120,7 +122,7 @@ def _recorded_holder(document: Document, *, with_stopped: bool) -> str:
 
 
 def _connect_locally() -> Client:
-    return Client.connect(NodeDirectories.from_environment())
+    return Client.connect(NodeDirectories.from_environment(), ANSWER_S)
 
 
 def _is_running_member() -> bool:
@@ -159,7 +161,7 @@ class ClusterLock:
     def __init__(
         self,
         purpose: str,
-        connect: Callable[[], Client] = Client.connect,
+        connect: Callable[[], Client] = _connect_locally,
         clock: Callable[[], float] | None = None,
         wait_s: float = WAIT_S_MAX,
     ) -> None:

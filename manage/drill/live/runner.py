@@ -49,6 +49,8 @@ POLL_S, POLL_BACKOFF_FACTOR = 0.25, 3
 REPLICATION_S = 1.0
 """The pause after a poll that checked replication."""
 ALIVE_S = 2.0
+ALIVE_ANSWER_S = 5.0
+"""The timeout of a keepalive. The DC must not roll the drill back because one keepalive went unanswered."""
 ANSWER_S = 15.0
 IDLE_MS = 10_000
 """How long to wait for a busy cluster to become idle before the preflight checks."""
@@ -255,7 +257,7 @@ class Drill:
 
     def _send_keepalives(self) -> None:
         for count in itertools.count():
-            with suppress(ClientError), Client.connect(timeout_s=ANSWER_S) as client:
+            with suppress(ClientError), Client.connect(timeout_s=ALIVE_ANSWER_S) as client:
                 client.update_attribute(
                     running_drill_record.ALIVE, f"{self._mark.key}.{count}", lifetime="reboot", private=True
                 )

@@ -8,12 +8,12 @@ import pytest
 from cib import operations
 from cib.document import Document
 from crmd import running_drill_record
-from crmd.client import ClientError
+from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError
 from crmd.messages import Failed, QueryPrivate, UpdateAttribute
 from crmd.peer_messages import ABILITIES
 from lab.simulator.scripted_cluster import Stage
 from manage.actions import rolling_restart_record
-from manage.actions.cluster_lock import STALE_S, WAIT_S_MAX, ClusterLock
+from manage.actions.cluster_lock import RENEW_S, STALE_S, WAIT_S_MAX, ClusterLock
 from tests.unit.crmd.stack import cib
 
 
@@ -125,3 +125,16 @@ def test_repairs_are_possible_while_a_rolling_restart_cannot_continue(pair, is_s
     first.quorate = quorate
     operations.perform(first.document, rolling_restart(first.document, is_stopped), validator=None)
     assert not first.lock.try_acquire()
+
+
+def test_an_unanswered_renewal_times_out_before_the_claim_is_stale(monkeypatch):
+    timeouts = []
+
+    def time_out(_directories=None, timeout_s=DEFAULT_TIMEOUT_S):
+        timeouts.append(timeout_s)
+        raise ClientError(1, "no answer")
+
+    monkeypatch.setattr(Client, "connect", time_out)
+    with pytest.raises(ClientError):
+        ClusterLock("a join").renew()
+    assert RENEW_S + timeouts[0] + RENEW_S < STALE_S
