@@ -81,6 +81,7 @@ from ipc import exit_codes
 from ipc.pause_aware_timeout import STRETCH_MAX
 from ipc.status_notices import Notices
 from ipc.time_units import Milliseconds
+from stonith.fence_race import REMOTE_RETURN_MS
 
 ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer | OfRemote
 
@@ -264,6 +265,8 @@ class DcTerm:
             # DLM cannot merge two partitions, so it needs the fencing even if the node returns.
             asked = replace(asked, why=unheard(target, told) or effect.why, for_loss=not uses_dlm(cib.document))
             race = race_against(target, self._me, self._membership, cib, now)
+        elif effect.action != "on" and dc.remotes.may_withdraw_fencing(target):
+            asked = replace(asked, for_loss=True, grace_ms=REMOTE_RETURN_MS)
         self._member.local_fencer.request(asked, target, effect.action, effect.timeout_ms, effect.delay_ms, now, race)
 
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
@@ -363,6 +366,8 @@ class DcTerm:
         dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
             dc.clients.fenced(asked.origin, asked.number, done, now)
+        elif asked.for_loss and not done.ok and dc.execution.routes.session(done.target).has_answered:
+            dc.execution.fencings.withdrawn(asked.number, now)
         else:
             dc.execution.fencings.done(asked.number, done.ok, done.reason, done.life, now)
 

@@ -195,6 +195,9 @@ class LocalMember:
         self.follower.report_fencer_status(self.local_fencer.known(self.membership.generations))
         self.fencing_checks.yield_to_fencing(self.follower.fencing.resets)
         self._device_queries.yield_to_fencing(self.follower.fencing.resets)
+        for node in self.local_fencer.lost_remotes:
+            for asker in filter(None, (self.follower.term.dc, self._me)):
+                self.pings.keep_pinging(node, self.cib.remote_nodes()[node].address, asker, now)
         self.private.advance(now)
         self.clients.advance(now)
 
@@ -477,6 +480,7 @@ class LocalMember:
                 self.pings.start(message, now)
             case Reached(node):
                 self.connections.reached(sender, node, now)
+                self.local_fencer.remote_answered(node, now)
             case FilesOrder(term):
                 if term == self.follower.term:
                     self.files.handle_request(message)

@@ -98,6 +98,14 @@ class Vote(msgspec.Struct, frozen=True, tag=True):
     """In a collector's final message, the winner of the election."""
 
 
+class RemoteJoin(msgspec.Struct, frozen=True):
+    """Identifies one period during which the CIB records a remote node as up."""
+
+    node: str
+    life: int
+    joined_at: int
+
+
 class FencingHere(msgspec.Struct, frozen=True):
     """A member's report to the DC of its running and completed fencing operations, including those that the DC did not
     request.
@@ -107,6 +115,8 @@ class FencingHere(msgspec.Struct, frozen=True):
     """The nodes for which fencing has been requested and has not finished."""
     ended: tuple[tuple[str, int], ...]
     """The nodes that were fenced or confirmed as down and have not returned, each with its generation."""
+    remotes: tuple[RemoteJoin, ...] = ()
+    """For each remote node that this member has fenced, the join that was recorded when the last fencing began."""
 
 
 NO_FENCING = FencingHere((), ())

@@ -92,6 +92,14 @@ class FenceRequested(msgspec.Struct, frozen=True, tag=True):
     """The cluster's reason for fencing. Empty for a manual request."""
     for_loss: bool = False
     """Whether the only reason is that the target is lost, so that its return withdraws the request."""
+    grace_ms: int = 0
+    """Outside a race, the time that a lost target gets to return after the fence device has answered."""
+
+
+class TargetAnswered(msgspec.Struct, frozen=True, tag=True):
+    """Event: a remote node answered a ping, so it is no longer lost."""
+
+    target: str
 
 
 class QuorumLost(msgspec.Struct, frozen=True, tag=True):
@@ -146,6 +154,7 @@ FencerEvent = (
     | OwnResetsKnown
     | FenceRequested
     | QuorumLost
+    | TargetAnswered
     | AgentRan
     | ExecutorLost
     | FenceConfirmed

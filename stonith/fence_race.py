@@ -21,6 +21,8 @@ _RACE_LEAD_MS_MIN = 3000
 _KEEPALIVES_IN_DEADTIME = 6
 _REJOIN_MS = 1500
 """The time for an ARP retry and a heartbeat."""
+REMOTE_RETURN_MS = 2000
+"""The time for a TCP retry and a TLS handshake, within which a reachable remote node answers a ping."""
 _SLOW_PORTS_MS_MAX = 10_000
 _SECOND_EXTRA_MS_MAX = 80_000
 """Exceeds the DC's longest pause between two attempts plus `_SLOW_PORTS_MS_MAX`."""

@@ -40,6 +40,7 @@ from stonith.events import (
     QuorumLost,
     ResetOrdered,
     SendFencer,
+    TargetAnswered,
     WatchdogPromise,
 )
 from stonith.fencing_attempt import FencingAttempt
@@ -70,6 +71,7 @@ LATE_EFFECT_MS = 5000
 """How long the command of a killed agent may still take to switch its target off."""
 _POLL_MS = 500
 _RETURNED = "it has rejoined the cluster"
+_ANSWERED = "it is reachable again"
 _NO_QUORUM = "the partition that requested it has lost quorum"
 _REJOINED = "it has restarted and rejoined the cluster"
 _ALREADY_FORWARDED = (
@@ -140,6 +142,9 @@ class Fencer:
             case QuorumLost():
                 for job in [job for job in self._jobs.values() if job.for_loss and not job.begun]:
                     self._withdraw(job, _NO_QUORUM)
+            case TargetAnswered(target):
+                for job in [job for job in self._jobs.values() if job.for_loss and job.target == target]:
+                    self._withdraw(job, _ANSWERED)
             case AgentRan():
                 self._read_wall(event.wall)
                 self._agent_ran(event)
@@ -176,6 +181,11 @@ class Fencer:
         """The nodes that may still be rebooted or powered off because of a request handled by this fencer."""
         going_on = {each.target for each in self._jobs.values() if each.action != "on"}
         return tuple(sorted(going_on.union(self._unanswered.values())))
+
+    @property
+    def lost_targets(self) -> list[str]:
+        """The nodes whose return would withdraw a job."""
+        return [job.target for job in self._jobs.values() if job.for_loss and not job.withdrawn]
 
     # Configuration, membership and peers
 
@@ -337,6 +347,7 @@ class Fencer:
         keys = [waiter.key] if isinstance(waiter, RemoteWaiter) else []
         job = FencingJob(number, target, action, request.timeout_ms, request.delay_ms, record, [waiter], keys, life)
         job.for_loss = request.for_loss
+        job.grace_ms = request.grace_ms
         job.by_people = client != CLUSTER
         self._jobs[number] = job
         if job.local:
@@ -499,7 +510,7 @@ class Fencer:
         if not job.is_answered:
             job.stage = JobStage.ACTING
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
-        if job.race is not None and step.device.agent_delay_ms:
+        if job.takes_turn and step.device.agent_delay_ms:
             parameters["delay"] = "0"  # This node's turn included the agent's delay.
         if attempt.uses_full_timeout:
             parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
@@ -646,8 +657,9 @@ class Fencer:
         client = "tool" if job.by_people and record.client == CLUSTER else record.client
         delay_ms = job.delay_ms if job.attempt is None or job.delay_ms == SKIP_DELAYS else 0
         return ForwardRequest(
-            record.key, job.target, job.action, job.timeout_ms, client, job.life, delay_ms, record.why, job.for_loss
-        )
+            record.key, job.target, job.action, job.timeout_ms, client, job.life, delay_ms, record.why, job.for_loss,
+            job.grace_ms,
+        )  # fmt: skip
 
     def _forward_failed(self, job: FencingJob, problem: str, cause: str = "") -> None:
         self._out.append(CancelTimer(job.forward_timer))

@@ -8,11 +8,11 @@ from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
 from stonith.agent_call_queue import DeviceRun, DeviceRuns
-from stonith.device import Chance
+from stonith.device import Chance, Device
 from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
 from stonith.events import FencerEffect, Race
-from stonith.fence_race import RaceWait, turn_in_race
+from stonith.fence_race import RaceWait, Turn, turn_in_race
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_job import FencingJob, JobStage
 from stonith.messages import SKIP_DELAYS
@@ -59,11 +59,11 @@ class FencingDelays:
         if not job.is_retry:
             job.unanswered_since = None  # The device of the next level has not been tried yet.
         job.wait = None
-        if job.race is None:
+        if not job.takes_turn:
             return self._wait(job, requested_ms + drawn_ms, now)
         if way[0].only_listens:
             return self._wait(job, drawn_ms, now)
-        turn = turn_in_race(job.race, self._registry.configuration, self._node, job.target, way, drawn_ms, job.delay_ms)
+        turn = self._turn(job, way, drawn_ms)
         device = next((each for each in way if self._registry.supports_status(each) and not each.is_sbd), None)
         if device is None:
             return self._wait(job, turn.wait_ms, now)
@@ -71,6 +71,12 @@ class FencingDelays:
         self._enter_stage(job, turn.wait_ms, f", which begins when {device.id} answers")
         self._query(job, job.wait)
         return False
+
+    def _turn(self, job: FencingJob, way: list[Device], drawn_ms: int) -> Turn:
+        if job.race is None:
+            configured_ms = job.delay_ms + drawn_ms + sum(each.agent_delay_ms for each in way)
+            return Turn(True, max(configured_ms, job.grace_ms), configured_ms)
+        return turn_in_race(job.race, self._registry.configuration, self._node, job.target, way, drawn_ms, job.delay_ms)
 
     def timer_fired(self, job: FencingJob, attempt: FencingAttempt, now: Milliseconds) -> bool:
         """Continue a delayed job. With SBD, first check whether the target has already fenced this node.

@@ -86,6 +86,8 @@ class FencingJob:
     """The members that the job was forwarded to. The last one is currently handling it."""
     for_loss: bool = False
     """Whether the target's loss is the only reason for the job."""
+    grace_ms: int = 0
+    """See `FenceRequested.grace_ms`."""
     withdrawn: str = ""
     """Why the job is no longer needed. It then starts no further attempt."""
     aborted_at: Milliseconds | None = None
@@ -119,6 +121,11 @@ class FencingJob:
     def power_on(self) -> Self:
         """Return the job that runs the remaining, optional steps of this successful job."""
         return replace(self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[], for_loss=False)
+
+    @property
+    def takes_turn(self) -> bool:
+        """Whether the job's delays count from the device's answer; see `stonith.fence_race`."""
+        return self.race is not None or self.grace_ms > 0
 
     @property
     def is_answered(self) -> bool:

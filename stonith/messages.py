@@ -151,6 +151,8 @@ class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
     """The cluster's reason for fencing."""
     for_loss: bool = False
     """See `FenceRequested.for_loss`."""
+    grace_ms: int = 0
+    """See `FenceRequested.grace_ms`."""
 
 
 class ForwardResult(msgspec.Struct, frozen=True, tag=True):

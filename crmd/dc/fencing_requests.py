@@ -146,6 +146,11 @@ class FencingRequests:
         self._not_before.clear()
         self._failures.clear()
 
+    def reset_backoff(self, target: str) -> None:
+        """Forget the failed attempts to fence a node."""
+        self._failures.pop(target, None)
+        self._not_before.pop(target, None)
+
     def is_in_progress(self, transition: int, action: Action) -> bool:
         """Return whether a fencer is working on this action, as opposed to the action waiting for a retry."""
         asked = ((entry.transition, entry.action_id) for entry in self._requests.values())
@@ -186,8 +191,7 @@ class FencingRequests:
             del self._requests[identity]
             self._failed(entry, reason, now)
             return
-        self._failures.pop(entry.target, None)
-        self._not_before.pop(entry.target, None)
+        self.reset_backoff(entry.target)
         if entry.action == "on":
             del self._requests[identity]
             self._unfenced(entry, now)
@@ -195,6 +199,14 @@ class FencingRequests:
             self._outbox.timer(FENCED_HERE_TIMER.of(identity, incarnation), now + OWN_REBOOT_MS)
         else:
             self._record_fenced(identity, incarnation, now)
+
+    def withdrawn(self, identity: int, now: Milliseconds) -> None:
+        """End a request whose target has returned, without counting a failure."""
+        if (entry := self._requests.pop(identity, None)) is None:
+            return
+        self._transitions.abort(f"the fencing of {entry.target} was withdrawn", now)
+        if action := self._transitions.in_flight(entry.transition, entry.action_id):
+            self._transitions.end(action, now, done=False)
 
     def had_time_to_reboot(self, identity: int, incarnation: int, now: Milliseconds) -> None:
         """Record a member as fenced once the time allowed for it to reboot itself has passed.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmd.peer_messages import NO_FENCING, FencingHere
+from crmd.peer_messages import NO_FENCING, FencingHere, RemoteJoin
 
 
 class ClusterFencingStatus:
@@ -56,6 +56,10 @@ class ClusterFencingStatus:
         return frozenset(
             (member, incarnation) for member, each in told for name, incarnation in each.ended if name == target
         )
+
+    def has_ended(self, join: RemoteJoin | None) -> bool:
+        """Return whether a member has fenced a remote node after this join."""
+        return any(join in fencing.remotes for fencing in self._reported.values())
 
     def by_another(self, target: str, me: str) -> str:
         """Return a member other than `me` that is fencing `target`, or an empty string."""

@@ -11,9 +11,10 @@ from crmd.member.executor_requests import ExecutorRequests
 from crmd.messages import Failed, FenceHistory, FenceRecords
 from crmd.messages import FenceRecord as ShownRecord
 from crmd.outbox import Outbox, SendToMembers
-from crmd.peer_messages import NO_TERM, FencerEnvelope, FencingHere, Term
+from crmd.peer_messages import NO_TERM, FencerEnvelope, FencingHere, RemoteJoin, Term
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.fencer_adapter import AgentRuns, devices_of
+from crmd.recorded.remote_node_states import recorded_join, state_of
 from heartbeat.messages import Reset
 from ipc import exit_codes
 from ipc.log.record import Note
@@ -41,6 +42,7 @@ from stonith.events import (
     ResetOrdered,
     RunAgent,
     SendFencer,
+    TargetAnswered,
     WatchdogPromise,
 )
 from stonith.fencer import Fencer
@@ -60,6 +62,8 @@ class FencingOrigin(msgspec.Struct, frozen=True):
     """The DC's reason for the fencing."""
     for_loss: bool = False
     """See `FenceRequested.for_loss`."""
+    grace_ms: int = 0
+    """See `FenceRequested.grace_ms`."""
 
     @property
     def client(self) -> str:
@@ -90,6 +94,9 @@ class LocalFencer:
         """The report that this node was fenced although it is still running, or empty."""
         self._ended: dict[str, int] = {}
         """The latest generation of each node that the local fencer knows to be fenced."""
+        self._joins: dict[str, RemoteJoin | None] = {}
+        """For each remote node that is being fenced, the join that was recorded when the fencing began."""
+        self._ended_joins: dict[str, RemoteJoin] = {}
         self._asked: dict[int, FencingOrigin] = {}
         self._last = 0
         self._devices: DevicesChanged | None = None
@@ -150,6 +157,15 @@ class LocalFencer:
         if self.resets and self._cib.options().no_quorum_policy != "ignore":
             self._dispatch(QuorumLost(), now)
 
+    @property
+    def lost_remotes(self) -> list[str]:
+        """The remote nodes whose answer to a ping would withdraw their fencing."""
+        return [name for name in self._fencer.lost_targets if name in self._cib.remote_nodes()]
+
+    def remote_answered(self, node: str, now: Milliseconds) -> None:
+        """Withdraw the fencing of a lost remote node that has answered a ping."""
+        self._dispatch(TargetAnswered(node), now)
+
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
         """Request the fencing history from these members, unless it has already been requested."""
         self._dispatch(HistoryWanted(of), now)
@@ -184,7 +200,7 @@ class LocalFencer:
             for name, incarnation in self._ended.items()
             if incarnations.get(name, incarnation) == incarnation
         )
-        return FencingHere(self.resets, tuple(ended))
+        return FencingHere(self.resets, tuple(ended), tuple(self._ended_joins.values()))
 
     def request(
         self,
@@ -204,7 +220,7 @@ class LocalFencer:
             self._update_self_fencing(now)
         event = FenceRequested(
             self._last, target, action, timeout_ms, asked.client, WallSeconds(self._cib.wall), delay_ms, race,
-            asked.why, asked.for_loss,
+            asked.why, asked.for_loss, asked.grace_ms,
         )  # fmt: skip
         self._dispatch(event, now)
 
@@ -257,9 +273,8 @@ class LocalFencer:
                     if old is not None:
                         self._kill(old)
                 case FencingDone():
-                    # Generations of remote nodes are not tracked here, so an entry would cover all future ones.
-                    if effect.ok and effect.action != "on" and not self._cib.is_remote(effect.target):
-                        self._ended[effect.target] = effect.life
+                    if effect.ok and effect.action != "on":
+                        self._record_success(effect)
                     # ID 0 is an operation performed for another member, whose result belongs to the current DC.
                     asked = self._asked.pop(effect.id, None) if effect.id else FencingOrigin(NO_TERM, 0)
                     if asked is not None:
@@ -275,9 +290,17 @@ class LocalFencer:
                 case RecordChanged(record):
                     self._past.recorded(record, None if _is_history(event) else self._instant(now))
                     self._outbox.put(FencingRecorded(record))
+        remotes = filter(self._cib.is_remote, self.resets)
+        self._joins = {name: self._joins.get(name, recorded_join(state_of(self._cib, name))) for name in remotes}
         # Notify the other members before this node acts on the result.
         for each in over:
             self._outbox.put(each)
+
+    def _record_success(self, done: FencingDone) -> None:
+        if not self._cib.is_remote(done.target):
+            self._ended[done.target] = done.life
+        elif (join := self._joins.get(done.target)) is not None:
+            self._ended_joins[done.target] = join
 
     def _execute(self, message: RunOnce) -> None:
         if self._connected:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Never
 
+from cib.configuration import MachineAddress
 from crmd.events import FromLink, LinkEnded
 from crmd.member.remote_connect_retry import Dialer
 from crmd.outbox import Outbox
@@ -25,7 +26,7 @@ class _Ping:
 
 
 class Pings:
-    """Tests, at the DC's request, whether this member can reach remote nodes.
+    """Tests whether this member can reach remote nodes, at the DC's request or while it is fencing them.
 
     Each ping is repeated until the remote node answers or the deadline passes. Only successful pings are reported to
     the DC.
@@ -46,6 +47,11 @@ class Pings:
         ping.until = max(ping.until, now + question.for_ms)
         ping.askers[question.asker] = None
         self.advance(now)
+
+    def keep_pinging(self, node: str, address: MachineAddress, asker: str, now: Milliseconds) -> None:
+        """Start pinging a remote node, unless a ping for `asker` is in progress."""
+        if node not in self._open or asker not in self._open[node].askers:
+            self.start(TryToReach(node, address, asker, SILENCE_MIN_MS), now)
 
     def on_link_event(self, event: FromLink | LinkEnded, now: Milliseconds) -> bool:
         """Handle a remote node's message or disconnection.

@@ -12,6 +12,7 @@ from cib import status
 from cib.requests import Request
 from cib.typed_views.status_view import RemoteStateView, remote_state
 from cib.values.attribute_names import SHUTDOWN
+from crmd.peer_messages import RemoteJoin
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.operation_history import kept
@@ -32,6 +33,11 @@ class Container(NamedTuple):
 def state_of(cib: CibView, name: str) -> RemoteStateView:
     """Return a remote node's recorded state, which is empty if the node was never seen."""
     return remote_state(cib.document, name) or RemoteStateView(name)
+
+
+def recorded_join(state: RemoteStateView) -> RemoteJoin | None:
+    """Return the identity of a remote node's last join, or None if the node is not recorded as up."""
+    return RemoteJoin(state.name, state.life, state.in_ccm) if state.in_ccm and state.life else None
 
 
 def joined(cib: CibView, name: str, incarnation: int, *, stopping: bool, runs_resources: bool) -> list[Request]:

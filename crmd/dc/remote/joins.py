@@ -138,7 +138,10 @@ class RemoteJoins:
         had_orders = bool(self._execution.resources_in_flight(node))
         self._execution.node_unavailable(node, now)
         unprobed = frozenset(each.resource for each in state.table.resources if each.unknown)
+        has_answered = self._routes.session(node).has_answered
         self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
+        if has_answered:
+            self._execution.fencings.reset_backoff(node)
         self._routes.capabilities[node] = state.knows
         self._execution.set_node_options(node, state)
         if (before.life, bool(before.in_ccm)) != (state.life, True):
@@ -159,9 +162,11 @@ class RemoteJoins:
             *self._execution.bundle_node_updates(node, state.table, parts),
         ]
         # A member that still has the node recorded as down would, as the next DC, start its resources elsewhere.
+        # So would a member that knows of the fencing of the recorded generation.
         # After JoinRecorded, the next transition waits until every member has the write. A guest ends with its host.
         configured = self._cib.remote_nodes().get(node)
-        returns = before.in_ccm == 0 and configured is not None and not configured.launcher
+        has_restarted = bool(before.in_ccm) and before.life != state.life
+        returns = (before.in_ccm == 0 or has_restarted) and configured is not None and not configured.launcher
         if marks or histories:
             purpose = JoinRecorded(()) if returns else Upkeep("record the state of a remote node in the CIB")
             self._outbox.write(purpose, [*marks, *histories])

@@ -19,7 +19,7 @@ from crmd.dc.remote import transition_filter
 from crmd.dc.remote.joins import RemoteJoins
 from crmd.dc.remote.mixed_version_guard import NOT_YET_USED, FirstUse
 from crmd.dc.remote.reachability import AFTER_CHANGE_MS, Reachability
-from crmd.dc.remote.session import Link, NoAnswer, RetryStarted
+from crmd.dc.remote.session import TRANSITIONS, Answered, Link, NoAnswer, RetryStarted
 from crmd.dc.remote.states import (
     BLOCKED,
     Block,
@@ -32,6 +32,7 @@ from crmd.dc.remote.states import (
     restriction,
     waits_for_lease,
 )
+from crmd.peer_messages import ForgetOrder
 from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.live_migrations import expected_arrivals
@@ -47,6 +48,7 @@ from lrmd.messages import OcfExit
 from pengine.graph import Graph
 
 REMOTE_TIMER = Timer(TimerOwner.DC, "remote")
+_FORGET_KEY = "stale-failure"
 
 
 class _Observation(NamedTuple):
@@ -138,6 +140,7 @@ class RemoteNodes:
         for node, state in states.items():
             self._enter(node, state, facts[node], now)
         self.states = states
+        self._reachability.lost = [node for node, each in facts.items() if each.graph_fences and self._is_lost(node)]
         self._watched = self._observe(restrictions) if allowed is not graph else {}
         self.advice = dict.fromkeys((*self._first_use.advice, *self.joins.advice), OTHER) | dict(self._advice(facts))
         if facts:
@@ -154,10 +157,10 @@ class RemoteNodes:
         if state is not self.states.get(node):
             self._outbox.note("debug", "remote.state", f"{node} is in state {state.name}", node=node, state=state.name)
         if state is State.STALE_FAILURE:
-            members = self._failed_on_others(node)
-            requests = [request for member in members for request in self._cib.delete_resource_history(member, node)]
-            self._outbox.write(Upkeep("outdated failures of a connection"), requests)
+            self._erase_failures(node, with_counts=not facts.joined)
             self._execution.request_scheduler_run(now)
+        elif state is State.FENCED:
+            self._execution.fencings.known_down(node, "off", self._resets.last_seen(node), now)
         elif state is State.LAST_ATTEMPT and facts.session.link is not Link.RETRYING:
             self._routes.apply(node, RetryStarted(now + silence_ms(deadtime_ms)))
             self._reachability.ping_by(node, now)
@@ -165,6 +168,17 @@ class RemoteNodes:
             self._routes.set_lease_deadline(node, None)
         elif waits_for_lease(state, facts) and facts.session.lease_deadline is None:
             self._routes.set_lease_deadline(node, now + emptied_ms(deadtime_ms, self._settings.stop_grace_ms))
+
+    def _erase_failures(self, node: str, *, with_counts: bool) -> None:
+        """Erase a connection's failures, also on the members, which would report them to the next DC."""
+        requests = []
+        for member in self._failed_on_others(node):
+            if self._join.joined(member):
+                self._routes.send(member, ForgetOrder(self._execution.stamp(), _FORGET_KEY, node))
+            requests += self._cib.delete_resource_history(member, node)
+            if with_counts:
+                requests += self._cib.clear_failures(member, node)
+        self._outbox.write(Upkeep("outdated failures of a connection"), requests)
 
     def _await_takeover(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
         """After a loss of quorum, delay stopping the resources on remote nodes, so that a quorate partition can take
@@ -204,6 +218,20 @@ class RemoteNodes:
 
     # queries
 
+    def may_withdraw_fencing(self, node: str) -> bool:
+        """Return whether an answer to a ping should withdraw the fencing that the DC is about to request."""
+        return self._is_lost(node) and not self._routes.session(node).has_answered
+
+    def _is_lost(self, node: str) -> bool:
+        """Return whether a remote node may be running resources, and is disconnected because it did not answer."""
+        record = state_of(self._cib, node)
+        return (
+            _kind(record, self._cib.remote_nodes().get(node)) is Kind.REMOTE
+            and _presence(record) is not Presence.DOWN
+            and self._routes.session(node).owner is None
+            and (bool(self._failed_on_others(node)) or node in self._reachability.excluded_members())
+        )
+
     def _facts(self, graph: Graph) -> dict[str, Facts]:
         remotes, options = self._cib.remote_nodes(), self._cib.options()
         records = {node: RemoteStateView(node) for node in remotes}
@@ -220,6 +248,7 @@ class RemoteNodes:
                 session=self._routes.session(node),
                 accepts_orders=observed.accepts_orders,
                 being_fenced=observed.being_fenced,
+                was_fenced=self._resets.has_ended(remote_node_states.recorded_join(records[node])),
                 member_being_fenced=observed.member_being_fenced,
                 graph_connects=node in connecting,
                 graph_fences=node in fenced,
@@ -304,6 +333,15 @@ class RemoteNodes:
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:
         """Handle a member's report that a remote node answered its ping."""
+        link = self._routes.session(node).link
+        # A last attempt that is due only to fail counts waits for the excluded members.
+        awaits_excluded = link is Link.RETRYING and not self._failed_on_others(node)
+        is_news = Answered in TRANSITIONS[link] and not awaits_excluded
+        if is_news and node in self._reachability.lost and self._is_lost(node):
+            text = f"the lost remote node {node} is reachable from {member}"
+            self._outbox.note("notice", "remote.answered", text, node=node)
+            self._routes.apply(node, Answered())
+            self._execution.abort(text, now)
         self._reachability.reached(member, node, now)
 
     def configured(self, now: Milliseconds) -> None:

@@ -1,4 +1,4 @@
-"""Has members ping the remote nodes that are absent, or that they failed to connect to.
+"""Has members ping the remote nodes that are absent or lost, or that they failed to connect to.
 
 A failed start excludes a member from holding the connection. Without these pings, a brief network fault would exclude
 the member permanently, and the node could be fenced when it loses its owner.
@@ -43,6 +43,8 @@ class Reachability:
         self._execution = execution
         self._sent = 0
         self.next_ping: dict[str, int] = {}
+        self.lost: list[str] = []
+        """The nodes that the last graph fences for their loss."""
 
     def absent(self) -> list[RemoteStateView]:
         """Return the remote nodes that the CIB marks as absent.
@@ -73,6 +75,7 @@ class Reachability:
         """Update the ping schedule, `next_ping`, so that it lists exactly the remote nodes that need to be pinged."""
         urgent = {node: self._execution.routes.session(node).owner is None for node in self.excluded_members()}
         urgent |= {each.name: each.absent == STOPPED_THERE for each in self.absent() if each.absent not in NOT_YET_USED}
+        urgent |= dict.fromkeys(self.lost, True)
         latest = {node: now + (SHORT_INTERVAL_MS if soon else LONG_INTERVAL_MS) for node, soon in urgent.items()}
         self.next_ping = {node: min(at, self.next_ping.get(node, at)) for node, at in latest.items()}
 
@@ -83,15 +86,16 @@ class Reachability:
     def send_due(self, now: Milliseconds) -> None:
         """Ask cluster members to ping each remote node whose ping is due.
 
-        A remote node is pinged by the members that previously failed to connect to it. If no member has failed, the
-        members take turns.
+        All members ping a lost node. Any other node is pinged by the members that previously failed to connect to it.
+        If no member has failed, the members take turns.
         """
         remotes, members, excluded = self._cib.remote_nodes(), capable_members(self._join), self.excluded_members()
         for node in [node for node, at in self.next_ping.items() if at <= now]:
             del self.next_ping[node]
             if node in remotes and members:
                 self._sent += 1
-                for member in excluded.get(node) or (members[self._sent % len(members)],):
+                chosen = members if node in self.lost else excluded.get(node)
+                for member in chosen or (members[self._sent % len(members)],):
                     self._outbox.send(member, TryToReach(node, remotes[node].address, self._me, 0))
 
     def reached(self, member: str, node: str, now: Milliseconds) -> None:

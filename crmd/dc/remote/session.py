@@ -24,6 +24,8 @@ class Link(Enum):
     """No member reached the node."""
     REFUSED = auto()
     """The node answered but rejected the connection, usually because another partition owns it."""
+    ANSWERED = auto()
+    """The node was about to be fenced for its loss, and has answered a ping."""
 
 
 @dataclass(frozen=True)
@@ -69,18 +71,25 @@ class Closed:
     """
 
 
-Event = Joined | LinkLost | RetryStarted | NoAnswer | Refused | Closed
+@dataclass(frozen=True)
+class Answered:
+    """Event: a lost remote node answered a ping before it was fenced."""
+
+
+Event = Joined | LinkLost | RetryStarted | NoAnswer | Refused | Closed | Answered
 
 _ALWAYS: dict[type[Event], Link] = {Joined: Link.JOINED, Closed: Link.UNCONNECTED}
 _WITHOUT_OWNER: dict[type[Event], Link] = {**_ALWAYS, NoAnswer: Link.UNREACHABLE, Refused: Link.REFUSED}
+_SILENT: dict[type[Event], Link] = {**_WITHOUT_OWNER, Answered: Link.ANSWERED}
 
 TRANSITIONS: dict[Link, dict[type[Event], Link]] = {
-    Link.UNCONNECTED: {**_WITHOUT_OWNER, RetryStarted: Link.RETRYING},
+    Link.UNCONNECTED: {**_SILENT, RetryStarted: Link.RETRYING},
     Link.JOINED: {**_ALWAYS, LinkLost: Link.LOST},
-    Link.LOST: {**_WITHOUT_OWNER, RetryStarted: Link.RETRYING},
-    Link.RETRYING: _WITHOUT_OWNER,
-    Link.UNREACHABLE: _WITHOUT_OWNER,
+    Link.LOST: {**_SILENT, RetryStarted: Link.RETRYING},
+    Link.RETRYING: _SILENT,
+    Link.UNREACHABLE: _SILENT,
     Link.REFUSED: _WITHOUT_OWNER,
+    Link.ANSWERED: {**_WITHOUT_OWNER, RetryStarted: Link.RETRYING},
 }
 """The next link state for each state and event. An event that is not listed is ignored."""
 
@@ -111,6 +120,8 @@ class Session:
     """The resources that had an operation in flight when the link was lost."""
     unprobed: frozenset[str] = frozenset()
     """The resources whose state the node's executor did not know when it joined."""
+    has_answered: bool = False
+    """Whether the node has answered a ping since its loss, without joining. Its next fencing cannot be withdrawn."""
 
     def after(self, event: Event) -> Session:
         """Return the remote node's new connection state after an event."""
@@ -130,6 +141,8 @@ class Session:
                 return replace(kept, retry_deadline=deadline)
             case NoAnswer():
                 return kept
+            case Answered():
+                return replace(kept, has_answered=True)
             case Refused(reason):
                 # The other owner may request actions and renew the lease.
                 return replace(kept, refusal=reason, orders_known=False, lease_deadline=None)

@@ -56,7 +56,7 @@ class State(Enum):
     FOREIGN_OWNER = auto()
     """The node rejects this partition."""
     STALE_FAILURE = auto()
-    """The graph fences a joined node because its connection once failed on another member."""
+    """The graph fences a node for a failure of its connection, but the node has joined or answered since."""
     LAST_ATTEMPT = auto()
     """The graph fences the node, but it may be reachable again after a shutdown or a failed connection attempt."""
     AWAITING_MEMBER = auto()
@@ -67,6 +67,8 @@ class State(Enum):
     """A fence device is acting on the node. Its answer may arrive after the node has booted again."""
     FENCING_JOINED = auto()
     """A fence device is acting on a node that is still joined."""
+    FENCED = auto()
+    """A member has fenced the node for an earlier DC, and the CIB does not show that yet."""
     LEASE_EXPIRING = auto()
     """Fencing is disabled and the node has no owner. It stops its resources when its lease expires."""
     NO_LEASE = auto()
@@ -101,6 +103,8 @@ class Facts(NamedTuple):
     session: Session = Session()
     accepts_orders: bool = False
     being_fenced: bool = False
+    was_fenced: bool = False
+    """A member has fenced the node since the join that the CIB records."""
     member_being_fenced: bool = False
     graph_connects: bool = False
     """The graph, or an operation in flight, starts the connection."""
@@ -124,6 +128,11 @@ class Facts(NamedTuple):
         return self.session.link is Link.JOINED
 
     @property
+    def responds(self) -> bool:
+        """Whether the remote node has joined, or has answered a ping since its connection failed."""
+        return self.session.link in (Link.JOINED, Link.ANSWERED)
+
+    @property
     def holders(self) -> int:
         """The number of cluster members through which the remote node has joined or is joining."""
         return len({*self.session.joining_through, self.session.owner} - {None})
@@ -134,8 +143,10 @@ class Facts(NamedTuple):
         it.
         """
         link = self.session.link
-        may_answer = self.has_excluded_members or (
-            self.was_shut_down and (self.kind is Kind.REMOTE or bool(self.launcher))
+        may_answer = (
+            self.has_excluded_members
+            or (self.failed_on_others and self.kind is Kind.REMOTE)
+            or (self.was_shut_down and (self.kind is Kind.REMOTE or bool(self.launcher)))
         )
         return link is Link.RETRYING or (may_answer and RetryStarted in TRANSITIONS[link])
 
@@ -158,10 +169,11 @@ _BUNDLE_RULES: _Rules = (
 _RULES: _Rules = (
     (State.FENCING_JOINED, lambda node: node.being_fenced and node.joined),
     (State.FENCING, lambda node: node.being_fenced),
+    (State.FENCED, lambda node: node.was_fenced),
     (State.CONTESTED, lambda node: node.holders > 1),
     (State.JOINING, lambda node: bool(node.session.joining_through)),
     (State.FOREIGN_OWNER, lambda node: node.session.link is Link.REFUSED and node.kind is not Kind.UNCONFIGURED),
-    (State.STALE_FAILURE, lambda node: node.graph_fences and node.joined and node.failed_on_others),
+    (State.STALE_FAILURE, lambda node: node.graph_fences and node.responds and node.failed_on_others),
     (State.LAST_ATTEMPT, lambda node: node.graph_fences and node.may_retry),
     (State.AWAITING_MEMBER, lambda node: node.graph_fences and not node.joined and node.member_being_fenced),
     (State.TO_FENCE, lambda node: node.graph_fences),
@@ -191,7 +203,8 @@ BLOCKED: dict[State, Block] = {
     State.LAST_ATTEMPT: _RESOURCES | Block.FENCING,
     State.AWAITING_MEMBER: _RESOURCES | Block.FENCING,
     State.TO_FENCE: Block.NOTHING,
-    State.FENCING: _RESOURCES | Block.CONNECTION,
+    State.FENCING: _RESOURCES | Block.FENCING | Block.CONNECTION,
+    State.FENCED: _RESOURCES | Block.FENCING | Block.CONNECTION,
     State.FENCING_JOINED: _RESOURCES,
     State.LEASE_EXPIRING: _RESOURCES,
     State.NO_LEASE: _RESOURCES,

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.dc.remote.session import Closed, Joined, Link, LinkLost, NoAnswer, Refused, RetryStarted, Session
+from crmd.dc.remote.session import Answered, Closed, Joined, Link, LinkLost, NoAnswer, Refused, RetryStarted, Session
 from crmd.dc.remote.states import (
     ALL_RESOURCES,
     BLOCKED,
@@ -25,7 +25,7 @@ DOCUMENT = (Path(__file__).parents[4] / "docs/design/remote-nodes.md").read_text
 
 JOIN = Joined("a", (1, 2), frozenset({"unprobed", "stopped"}))
 LOSS = LinkLost(frozenset({"in-flight"}))
-EVENTS = (JOIN, LOSS, RetryStarted(100), NoAnswer(), Refused("it belongs to b"), Closed())
+EVENTS = (JOIN, LOSS, RetryStarted(100), NoAnswer(), Refused("it belongs to b"), Answered(), Closed())
 JOINED = Session().after(JOIN)
 LOST = JOINED.after(LOSS)
 SESSIONS = {each.link: each for each in (Session(), JOINED, *map(LOST.after, EVENTS[1:-1]))}
@@ -34,6 +34,7 @@ HISTORY = History(frozenset({"active", "stopped"}), frozenset({"active"}))
 EXAMPLES = {
     State.FENCING_JOINED: Facts(session=JOINED, being_fenced=True),
     State.FENCING: Facts(session=LOST.expecting("a"), being_fenced=True),
+    State.FENCED: Facts(was_fenced=True, graph_fences=True, failed_on_others=True),
     State.CONTESTED: Facts(session=JOINED.expecting("b")),
     State.JOINING: Facts(session=LOST.expecting("a"), graph_fences=True),
     State.FOREIGN_OWNER: Facts(session=SESSIONS[Link.REFUSED], graph_fences=True),
