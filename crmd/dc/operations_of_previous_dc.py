@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from crmd.dc.in_flight_load import Load, operation_limits
+from crmd.dc.in_flight_load import Limit, Load, operation_limits
 from crmd.dc.outbox import DcOutbox
 from crmd.dc.pending_operations import InFlightOperation
 from crmd.recorded.transition_actions import nodes_of
 from crmd.timers import Timer, TimerOwner
 from ipc.time_units import Milliseconds
+from lrmd.action_types import is_probe
 from lrmd.messages import Operation
 from pengine.graph import Busy
 
@@ -24,8 +25,13 @@ class _Adopted(NamedTuple):
     deadline: Milliseconds
 
 
+def _limits(what: InFlightOperation) -> tuple[Limit, ...]:
+    """Return the limits that an operation counts against. A retried probe mostly waits, so it takes no slot."""
+    return () if is_probe(what.operation) and what.operation.start_delay_ms else operation_limits(what.node)
+
+
 class InheritedOperations:
-    """The operations that were already running on nodes when they joined this DC, and service reloads.
+    """The operations that were already running on nodes when they joined this DC, service reloads and probe retries.
 
     They are matched by node, transition key and resource, because operations that a node starts itself share one key.
     """
@@ -67,7 +73,7 @@ class InheritedOperations:
             operation = what.operation
             deadline = Milliseconds(now + operation.timeout_ms + operation.start_delay_ms + _GRACE_MS)
             self._open.append(_Adopted(what, deadline))
-            self._load.add(operation_limits(node))
+            self._load.add(_limits(what))
         self._set_timer()
 
     def drop(self, node: str) -> None:
@@ -94,7 +100,7 @@ class InheritedOperations:
     def _end(self, over: list[_Adopted]) -> list[Operation]:
         if over:
             for each in over:
-                self._load.remove(operation_limits(each.what.node))
+                self._load.remove(_limits(each.what))
             self._open = [each for each in self._open if not any(each is one for one in over)]
             self._set_timer()
         return [each.what.operation for each in over]

@@ -29,6 +29,8 @@ RETRY_PERIOD_MS = 20_000
 """How long after the first inconclusive result the resource and its related resources are left alone."""
 RETRY_DELAY_MS = 2000
 DEFERRED_INTERVAL_MS = 30_000
+_RETRY_ACTION_IDS = 100_000_000
+"""A retry keeps the transition number of its probe, with an action ID above those of any graph."""
 
 
 @dataclass(slots=True)
@@ -111,14 +113,22 @@ class ProbeRetries:
         if key not in self._unanswered or self._unanswered[key].reason != reason:
             text = f"the probe of {name} on {node} {reason}; repeating the probe before it counts as a failure"
             self._outbox.note("warning", "probe.inconclusive", text, node=node, resource=name, reason=reason)
-        unanswered = self._unanswered.setdefault(key, _Unanswered(now + RETRY_PERIOD_MS, reason))
+        unanswered = self._unanswered.setdefault(key, _Unanswered(self._retry_end(key, now), reason))
         unanswered.reason = reason
         unanswered.due_at = now + DEFERRED_INTERVAL_MS if is_deferred(result) else None
         if request is None or is_deferred(result) or now >= unanswered.retry_until or self._may_have_to_stop():
             return None
         self._requests[key] = request
-        unique_key = f"{request.transition_key}-{result.call_id}"
+        unique_key = f"{_RETRY_ACTION_IDS + result.call_id}:{request.transition_key.partition(':')[2]}"
         return replace(request, start_delay_ms=RETRY_DELAY_MS, transition_key=unique_key)
+
+    def _retry_end(self, key: ClaimKey, now: Milliseconds) -> int:
+        """Return when the retries end. Deferrable probes share their node's period, so that a group waits only once."""
+        claim = self._ledger.get(*key)
+        ends = [now + RETRY_PERIOD_MS]
+        if claim is not None and claim.doubtful and self._is_active_elsewhere(key):
+            ends += (each.retry_until for (node, _), each in self._unanswered.items() if node == claim.node)
+        return min(ends)
 
     @property
     def needs_review(self) -> bool:

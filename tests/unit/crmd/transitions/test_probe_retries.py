@@ -2,6 +2,7 @@
 
 import pytest
 
+from cib.property_requests import set_property
 from crmd.messages import CleanupResource
 from lab.simulator.checks.resources import ResourceWatch
 from manage.status.queries import active_nodes
@@ -164,3 +165,20 @@ def test_retries_do_not_delay_the_stop_after_a_loss_of_quorum():
     cluster.install("n1", lost=("n2", "n3"))
     cluster.run(3000)
     assert cluster.where("db") == []
+
+
+@pytest.mark.parametrize("is_grouped", [False, True])
+def test_many_resources_share_one_retry_period_and_delay_no_other_resource(is_grouped):
+    names = [f"r{number}" for number in range(30)]
+    many = "".join(map(dummy, names))
+    away = '<rsc_location id="away" rsc-pattern="^r" node="n2" score="-10"/>'
+    cluster = running(GROUP + (group("rs", many) if is_grouped else many), HOME.replace("n3", "n2") + away)
+    change(cluster, set_property("node-action-limit", "4"))
+    maintenance(cluster, "true")
+    cluster.results.update({("n2", name, "monitor"): (1, 10) for name in names})
+    cluster.process_dies("n2", "db")
+    maintenance(cluster, "false")
+    assert cluster.where("db") == ["n2"]
+    cluster.run(25_000)
+    assert cluster.state("n1").idle
+    assert not [line for line in cluster.trace if " agent stop r" in line]
