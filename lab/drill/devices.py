@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 
 from cib.values.scalars import interval_ms_or, leading_integer
 from lab.drill.model import SWITCH_NOTHING
@@ -30,8 +30,14 @@ class Devices(Power):
     def __init__(self, observer: DrillObserver) -> None:
         super().__init__(observer.cluster)
         self._observer = observer
-        self.at_work = 0
-        """The number of fencing operations in progress."""
+        self._commands = 0
+        """The number of commands that a device has received and not yet executed."""
+
+    @property
+    def at_work(self) -> bool:
+        """Whether a fencing operation is in progress."""
+        runs = (run for each in self._cluster.all_machines.values() for run in each.resources.executions.values())
+        return bool(self._commands) or any(run.program for run in runs)
 
     def has_power(self, node: str) -> bool:
         """Return whether no device or fault keeps the node powered off."""
@@ -93,21 +99,15 @@ class Devices(Power):
                 device.id, f"the fencing of {target.name} by {device.id}", took_ms, operation.timeout_ms
             )
             return
-        # Two random delays can always coincide. Reporting that would flag every cluster that uses pcmk_delay_max.
-        is_left_to_chance = any("pcmk_delay_max" in each.parameters for each in self._observer.model.devices.values())
-        under_way_ms = 0 if is_left_to_chance else min(UNDER_WAY_MS, duration)
-        boots = asking.boots
+        under_way_ms = min(UNDER_WAY_MS, duration)
 
-        def ordered() -> None:
-            if not asking.powered or asking.boots != boots:
-                self.at_work -= 1
-            elif under_way_ms:
-                world.after(under_way_ms, cut)
-            else:
-                cut()
+        def agent() -> Generator[int, None, None]:
+            yield duration - under_way_ms
+            self._commands += 1
+            world.after(under_way_ms, cut)
 
         def cut() -> None:
-            self.at_work -= 1
+            self._commands -= 1
             self._observer.fenced(target, asking, device)
             self._off[target.name].add(device.id)
             target.power_off(f"fenced by {asking.name}")
@@ -115,8 +115,7 @@ class Devices(Power):
                 self._switch_on(target, device)
             done(0, "")
 
-        self.at_work += 1
-        world.after(duration - under_way_ms, ordered)
+        asking.resources.run_program(operation, agent())
 
     def _took_ms(self, device: Device, target: str) -> int:
         """Return the duration of the target's last fencing minus all configured delays, or 0 if it is unknown."""

@@ -211,7 +211,7 @@ class _SeedRun:
     def _is_at_work(self) -> bool:
         awake = (each for each in self._cluster.all_machines.values() if not each.paused)
         runs = (run for each in awake for run in each.resources.executions.values())
-        return bool(self._devices.at_work) or any(run.operation.action in ACTION_VERBS for run in runs)
+        return self._devices.at_work or any(run.operation.action in ACTION_VERBS for run in runs)
 
     def _waits(self) -> bool:
         """Return whether a node is still booting, the DC is still busy, or a service is still down."""

@@ -93,12 +93,17 @@ def file(tmp_path):
 
 MISTAKES = {
     "timeout": ("### A stop timeout is too short", DEVICE, "on a busy node:", slow("stop", 42_000)),
-    "both fenced": ("### Two nodes fence each other", WEB, "neither node an advantage:", {}),
+    "both fenced": (
+        "### Two nodes fence each other",
+        WEB,
+        "uses up the built-in delay:",
+        {"fencings_ms": {"n2": 6000}},
+    ),
     "restart": ("### A rejoining node causes a restart", DEVICE, "instances on all nodes:", {}),
 }
 MENDED = {
     "timeout": ("timeout=60s", "timeout=130s"),
-    "both fenced": ("pcmk_delay_base=5s", "pcmk_delay_base=n1:15s"),
+    "both fenced": ("username=admin", "username=admin pcmk_delay_base=n1:15s"),
     "restart": ("clone webs web", "clone webs web meta interleave=true"),
 }
 
