@@ -123,7 +123,10 @@ class _SeedRun:
         cluster.arbiter.start()
         for machine in cluster.all_machines.values():
             self._world.after(self._world.rng.randint(0, 2_000), machine.power_on)
-        self._run_until_stable(cluster.scenario.initdead_ms + self._model.options.dc_deadtime_ms)
+        initdead_at = self._world.now + cluster.scenario.initdead_ms
+        while self._world.now < initdead_at and not self._has_all_members():
+            self._world.run(self._world.now + POLL_MS)
+        self._run_until_stable(self._model.options.dc_deadtime_ms)
         outcome = self._decision()
         if outcome is None:
             self.absent = dict.fromkeys(self._model.primitives, "the nodes do not form a cluster")
@@ -263,6 +266,10 @@ class _SeedRun:
         states = ((each, each.controller_state()) for each in self._cluster.machines.values() if not each.paused)
         acting = [(s.quorate, len(s.members), each.name) for each, s in states if s is not None and s.dc == each.name]
         return self._cluster.machines[max(acting)[2]] if acting else None
+
+    def _has_all_members(self) -> bool:
+        state = dc.controller_state() if (dc := self._dc()) is not None else None
+        return state is not None and state.quorate and len(state.members) == len(self._cluster.machines)
 
     def _decision(self) -> Outcome | None:
         dc = self._dc()
