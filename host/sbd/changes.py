@@ -26,6 +26,7 @@ from manage.actions import sbd_fence_devices, shared_disks, watchdog_devices
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_everywhere
+from manage.actions.multipath import read_multipath_timeouts
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
@@ -53,6 +54,7 @@ from manage.actions.sbd import (
     stop_daemons,
     write_disk,
 )
+from manage.actions.sbd_checks import storage_outage_risks
 from manage.actions.sbd_fence_devices import is_stopped, sbd_devices
 from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily, temporary_stops
 from manage.cib_backend import BackendError, read_cib
@@ -300,7 +302,7 @@ def _apply_at_next_start(context: ProcedureContext, planned: Plan) -> None:
     _write_settings(context, planned)
     context.info(f"sbd will use {', '.join(disks)} after each node is restarted: {_restart()}")
     context.info("after the restarts, run 'crm sbd status' to check the result and see the next step")
-    _warn_about_disk_count(context, disks)
+    _warn_about_storage_outages(context, planned)
 
 
 def _is_cluster_stopped(context: ProcedureContext) -> bool:
@@ -355,7 +357,7 @@ def apply_now(context: ProcedureContext, planned: Plan, *, enables_fencing: bool
         context.info(text)
     if not (enabled or paused_devices(current.cib) or enables_fencing):
         context.warning("no SBD fence device is enabled: run 'crm sbd status' to see the next step")
-    _warn_about_disk_count(context, disks)
+    _warn_about_storage_outages(context, planned)
 
 
 def _adjust_devices(planned: Plan, copy: WorkingCopy) -> list[str]:
@@ -399,10 +401,11 @@ def _write_settings(context: ProcedureContext, planned: Plan, *, is_unit_require
         _run_systemctl(context, nodes, sbd_unit.REQUIRED)
 
 
-def _warn_about_disk_count(context: ProcedureContext, disks: list[str]) -> None:
-    if len(disks) == 1:
-        # Only with Pacemaker does sbd check the cluster's health before it resets a node that lost its disks.
-        context.warning(f"if {disks[0]} fails, all nodes reset themselves: use three disks to tolerate the loss of one")
+def _warn_about_storage_outages(context: ProcedureContext, planned: Plan) -> None:
+    disks = planned.request.disks
+    multipath = {node: read_multipath_timeouts(node, disks) for node in planned.nodes}
+    for risk in storage_outage_risks(len(disks), planned.timeouts["watchdog"], multipath):
+        context.warning(risk.remedy.after(risk.text) if risk.remedy else risk.text)
 
 
 def _restrict_fence_devices(context: ProcedureContext, disks: list[str]) -> None:

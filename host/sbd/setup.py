@@ -16,8 +16,6 @@ from manage.actions.procedure import (
 )
 from manage.actions.run_on_nodes import run_everywhere
 from manage.actions.sbd import PACKAGES, query_sbd_daemons
-from manage.actions.sbd_checks import about_storage_outages
-from manage.actions.sbd_inspection import read_disks
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE
 from manage.configuration.fencing_check import watchdog_nodes
 from stonith.sbd import AGENT
@@ -116,8 +114,6 @@ def _set_up_disks(context: ProcedureContext, wanted: SbdSetup, nodes: list[str])
     changes.apply_now(context, plan, enables_fencing=True)
     timing.enable(context, daemons)
     settle(context)
-    for risk in about_storage_outages(read_disks(context.backend.parsed(), query_sbd_daemons(nodes))):
-        context.warning(risk.remedy.after(risk.text) if risk.remedy else risk.text)
 
 
 def _set_up_diskless(context: ProcedureContext, wanted: SbdSetup, nodes: list[str]) -> None:

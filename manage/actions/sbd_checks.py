@@ -5,7 +5,7 @@ An SBD fence agent only writes to a disk and waits. A test of the agent therefor
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
@@ -57,11 +57,18 @@ def about_reliability(document: Document, nodes: Sequence[SbdNode]) -> Iterator[
 
 def about_storage_outages(nodes: Sequence[SbdNode]) -> Iterator[Finding]:
     """Yield the risks that a storage outage resets healthy nodes."""
-    headers = headers_of(nodes)
-    if not headers:
-        return
-    watchdog_s = min(header["watchdog"] for header in headers.values())
-    if any(len(each.daemon.disks) == 1 for each in nodes):
+    if headers := headers_of(nodes):
+        watchdog_s = min(header["watchdog"] for header in headers.values())
+        disk_count = max(len(each.daemon.disks) for each in nodes)
+        yield from storage_outage_risks(disk_count, watchdog_s, {each.daemon.node: each.multipath for each in nodes})
+
+
+def storage_outage_risks(
+    disk_count: int, watchdog_s: int, multipath: Mapping[str, Mapping[str, int]]
+) -> Iterator[Finding]:
+    """Yield the storage risks of an existing or planned setup. `multipath` has each node's multipath timeouts."""
+    if disk_count == 1:
+        # Only with Pacemaker does sbd check the cluster's health before it resets a node that lost its disks.
         yield Finding.of(
             RISK,
             SINGLE_DISK,
@@ -69,13 +76,13 @@ def about_storage_outages(nodes: Sequence[SbdNode]) -> Iterator[Finding]:
             f"all nodes reset themselves if that disk is unavailable for {watchdog_s} s",
             remedy=advise("Add two disks on independent storage with 'crm sbd device add'"),
         )
-    slow = [each for each in nodes if max(each.multipath.values(), default=0) > watchdog_s]
+    slow = [node for node, timeouts in multipath.items() if max(timeouts.values(), default=0) > watchdog_s]
     if slow:
-        longest_s, setting = max((seconds, name) for each in slow for name, seconds in each.multipath.items())
+        longest_s, setting = max((seconds, name) for node in slow for name, seconds in multipath[node].items())
         yield Finding.of(
             RISK,
             MULTIPATH,
-            f"a storage path failover can reset {', '.join(each.daemon.node for each in slow)}",
+            f"a storage path failover can reset {', '.join(slow)}",
             f"multipath's {setting} is {longest_s} s, but the SBD watchdog timeout is {watchdog_s} s",
             remedy=advise(
                 "Shorten the multipath timeout, or accept a slower failover",

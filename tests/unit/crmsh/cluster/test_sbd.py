@@ -87,7 +87,7 @@ def fence_through(root: Path, *disks: str) -> None:
 def test_first_disk_is_initialised_and_watched_after_the_next_start(root: Path) -> None:
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
     assert not ran.failed, ran.err
-    assert f"if {root}/one fails, all nodes reset themselves" in ran.err
+    assert "SBD has only one disk: all nodes reset themselves" in ran.err
     assert "Timeout (msgwait)  : 10" in (root / "one").read_text()
     for name in ("alpha", "beta"):
         settings = read_settings((root / name / "default/sbd").read_text())
