@@ -20,7 +20,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
@@ -31,7 +31,7 @@ from heartbeat.messages import Engine
 from lab import console
 from lab.namespaces import corosync
 from lab.namespaces.diagnostics import collect_diagnostics
-from lab.namespaces.fencing import NoAnswer, PowerSwitch
+from lab.namespaces.fencing import POWER_DROP_S, REBOOT_PAUSE_S, NoAnswer, PowerSwitch
 from lab.namespaces.network import Bridge
 from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node, WaitTimeout
 from lab.namespaces.parent_pipe import Lifeline
@@ -40,6 +40,8 @@ NETWORK = "172.16.20."
 FIRST_NODE = 31
 CLIENT = "client.example.com"
 CLIENT_ADDRESS = "172.16.20.9"
+DEVICE_HOST_ADDRESS = "172.16.20.8"
+DEVICE_PORT = "p-devices"
 PREFIX = "pacekeeper-lab-"
 KEPT = "kept.json"
 DISK = "disk"
@@ -130,6 +132,8 @@ class Lab:
         self._watcher = threading.Thread(target=self._watch_mounts, name="mounts", daemon=True)
         self._watcher.start()
         self.client = Node(CLIENT, CLIENT_ADDRESS, directory / "client", self._switch, "p-client")
+        self.device_host = Node("devices", DEVICE_HOST_ADDRESS, directory / "device-host", self._switch, DEVICE_PORT)
+        """The machine that runs the simulators of `lab.namespaces.bmcs`. It is off until they start."""
 
     @classmethod
     def create(cls, names: Sequence[str], kind: type[Node] = Node, *, engine: Engine | None = None) -> "Lab":
@@ -208,7 +212,7 @@ class Lab:
 
     def close(self) -> None:
         """Power everything off, detach disks, remove the directory."""
-        for node in (*self.nodes.values(), self.client):
+        for node in (*self.nodes.values(), self.client, self.device_host):
             node.kill()
         self._watching.set()
         self._watcher.join(timeout=2)
@@ -343,7 +347,7 @@ class Lab:
         with self.journal.open("a") as stream:
             stream.write(line + "\n")
 
-    def _fence(self, action: str, name: str) -> str:
+    def _fence(self, action: str, name: str, is_sender_gone: Callable[[], bool]) -> str:
         if action == "list":
             return "ok " + " ".join(self.nodes)
         if name not in self.nodes:
@@ -364,18 +368,31 @@ class Lab:
         if self.fencing_lies_first:
             self.fencing_lies_first -= 1
             return "ok"
+        self.fencings.append(self._switch_outlet(action, node, is_sender_gone))
+        if self.fencing_late_s:
+            time.sleep(self.fencing_late_s)
+        return "ok"
+
+    def _switch_outlet(self, action: str, node: Node, is_sender_gone: Callable[[], bool]) -> tuple[float, str, str]:
+        """Execute a power action and return its entry for `fencings`.
+
+        A real agent reboots with two commands. A reboot therefore ends as `off` if its sender dies in between.
+        """
         if action in ("off", "reboot"):
-            self.power_cut(name)
+            if node.is_on:
+                time.sleep(POWER_DROP_S)
+            self.power_cut(node.name)
+        if action == "reboot":
+            time.sleep(REBOOT_PAUSE_S)
+            if is_sender_gone() or not self._power.is_reachable:
+                action = "off"
         if action in ("on", "reboot"):
             # Another thread may be powering the node on, which also satisfies the request.
             with contextlib.suppress(LabError):
                 node.boot()
             if not node.is_on:
-                raise ValueError(f"{name} failed to boot")
-        self.fencings.append((boottime(), action, name))
-        if self.fencing_late_s:
-            time.sleep(self.fencing_late_s)
-        return "ok"
+                raise ValueError(f"{node.name} failed to boot")
+        return boottime(), action, node.name
 
     # -- links -----------------------------------------------------------------------------------------------------
 
@@ -394,6 +411,20 @@ class Lab:
         for node in self.nodes.values():
             if node.is_on:
                 node.run(["nft", "delete", "table", "netdev", "lab"], check=False)
+
+    @contextlib.contextmanager
+    def switch_outage(self, *, hides_fence_devices: bool = True) -> Iterator[None]:
+        """Drop all traffic of the nodes and the client inside the `with` block, as a reconverging switch does.
+
+        Without `hides_fence_devices`, the BMCs and the power switch stay reachable, as on a management network.
+        """
+        self._power.is_reachable = not hides_fence_devices
+        self._switch.set_forwarding(False, spared_ports=() if hides_fence_devices else (DEVICE_PORT,))
+        try:
+            yield
+        finally:
+            self._switch.set_forwarding(True)
+            self._power.is_reachable = True
 
     def _drop(self, sender: str, receiver: str, verdict: str) -> None:
         address = self.nodes[sender].run(["cat", f"/sys/class/net/{INTERFACE}/address"]).stdout.strip()

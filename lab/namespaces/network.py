@@ -1,7 +1,9 @@
 """The lab's network: a bridge in its own namespace, and one veth pair for each node."""
 
 import contextlib
+import errno
 import threading
+from collections.abc import Collection
 from ipaddress import ip_interface
 from typing import Any
 
@@ -34,6 +36,8 @@ class Bridge:
         if create:
             self._netlink.link("add", ifname=bridge, kind="bridge", br_mcast_snooping=0)
         self._holder_pid = holder_pid
+        self._is_forwarding = True
+        self._spared_ports: Collection[str] = ()
         self._bridge = self._netlink.link_lookup(ifname=bridge)[0]
         self._netlink.link("set", index=self._bridge, state="up")
 
@@ -48,6 +52,26 @@ class Bridge:
             self._netlink.link("add", ifname=port, kind="veth", peer=peer)
             index = self._netlink.link_lookup(ifname=port)[0]
             self._netlink.link("set", index=index, master=self._bridge, state="up")
+            if not self._is_forwarding:
+                self._update_isolation(port, index)
+
+    def set_forwarding(self, is_forwarding: bool, *, spared_ports: Collection[str] = ()) -> None:
+        """Stop or resume forwarding, without a loss of carrier. Traffic to and from `spared_ports` always passes."""
+        with self._busy:
+            self._is_forwarding = is_forwarding
+            self._spared_ports = spared_ports
+            for link in list(self._netlink.get_links()):
+                if link.get_attr("IFLA_MASTER") == self._bridge:
+                    self._update_isolation(link.get_attr("IFLA_IFNAME"), link["index"])
+
+    def _update_isolation(self, port: str, index: int) -> None:
+        """Set a port's `isolated` flag. A bridge drops the frames between two isolated ports."""
+        is_isolated = not self._is_forwarding and port not in self._spared_ports
+        try:
+            self._netlink.brport("set", index=index, isolated=int(is_isolated))
+        except NetlinkError as error:
+            if error.code != errno.ENODEV:  # The port disappears when its node powers itself off.
+                raise
 
     def connect(self, port: str, node_pid: int, interface: str, address: str, prefix: int) -> None:
         """Connect a node by creating and configuring `interface` in the network namespace of `node_pid`."""

@@ -262,11 +262,22 @@ class Node:
         """Undo `pause`."""
         self._signal(signal.SIGCONT, daemon)
 
+    @contextlib.contextmanager
+    def stalled(self) -> Iterator[None]:
+        """Pause all processes inside the `with` block, as a hypervisor does. The node may be fenced meanwhile."""
+        with self.power_lock:
+            init = self.pid
+            pids = self._own_pids()  # A second search would prolong the stall on a busy host.
+            _send_signal(signal.SIGSTOP, pids)
+        try:
+            yield
+        finally:
+            with self.power_lock:
+                if self.is_on and self.pid == init:
+                    _send_signal(signal.SIGCONT, pids)
+
     def _signal(self, number: signal.Signals, daemon: str | None) -> None:
-        pids = self.daemon_pids(daemon) if daemon else self._own_pids()
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, number)
+        _send_signal(number, self.daemon_pids(daemon) if daemon else self._own_pids())
 
     def _own_pids(self) -> list[int]:
         """Return the node's pids, except for commands that the lab started from outside.
@@ -370,6 +381,12 @@ class Node:
         return any(
             address in line.split() and "host LOCAL" in following for line, following in itertools.pairwise(lines)
         )
+
+
+def _send_signal(number: signal.Signals, pids: Sequence[int]) -> None:
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
 
 
 def _parent(pid: int) -> int:

@@ -2,33 +2,25 @@
 
 The arguments select the device:
 
-`board NODE get|set power [0|1]` is the chassis control hook for OpenIPMI's BMC simulator.
-
 `virsh COMMAND [MACHINE]` imitates a hypervisor.
 
 `strips ADDRESS ADDRESS` serves SNMP as two APC MasterSwitch PDUs. A node has power while either outlet is on.
+An outlet switches one second after the PDU has acknowledged the command.
 
-Sources: ipmi_lan(5), RFC 1157, and the agents fence_virsh and fence_apc_snmp.
+The variable POWER_SWITCH overrides the path of the switch's socket. For BMCs, see `lab.namespaces.bmcs`.
+
+Sources: RFC 1157 and the agents fence_virsh and fence_apc_snmp.
 """
 
+import os
 import select
 import socket
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 NODES = ("node1", "node2")
-BOARD = """\
-name "{node}"
-set_working_mc 0x20
-startlan 1
-  addr {address} 623
-  priv_limit admin
-  allowed_auths_admin md5
-  guid a123456789abcdefa123456789abcdef
-endlan
-chassis_control "/usr/local/bin/power_devices board {node}"
-user 2 true "admin" "secret" admin 10 md5
-"""
-CONTROLLER = "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02\nmc_enable 0x20\n"
+_OUTLET_LATENCY_S = 1
 _SYSTEM = bytes([0x2B, 6, 1, 2, 1, 1, 2, 0])
 _APC = bytes([0x2B, 6, 1, 4, 1, 0x82, 0x3E])
 _STATE, _NAME = (_APC + bytes([1, 1, 4, 4, 2, 1, column]) for column in (3, 4))
@@ -38,20 +30,13 @@ _ON, _OFF, _NO_SUCH_NAME = b"\1", b"\2", b"\2"
 
 def switch(action: str, node: str) -> str:
     with socket.socket(socket.AF_UNIX) as power:
-        power.connect("/lab/power")
+        power.connect(os.environ.get("POWER_SWITCH", "/lab/power"))
         power.sendall(f"{action} {node}\n".encode())
         return power.makefile().readline().strip()
 
 
 def is_on(node: str) -> bool:
     return switch("status", node).endswith("on")
-
-
-def board(node: str, order: str, what: str, value: str = "") -> None:
-    if (order, what) == ("get", "power"):
-        sys.stdout.write(f"power:{int(is_on(node))}\n")
-    elif (order, what) == ("set", "power"):
-        switch("on" if value == "1" else "off", node)
 
 
 def virsh(command: str, machine: str = "") -> None:
@@ -67,6 +52,14 @@ def virsh(command: str, machine: str = "") -> None:
 
 def strips(*addresses: str) -> None:
     outlets = {}
+    relays = {node: ThreadPoolExecutor(max_workers=1) for node in NODES}
+
+    def switch_outlet(own: dict, oid: bytes, value: tuple[int, bytes]) -> None:
+        time.sleep(_OUTLET_LATENCY_S)
+        if all(other[oid][1] == _OFF for other in outlets.values() if other is not own):
+            switch("off" if value[1] == _OFF else "on", NODES[oid[-1] - 1])
+        own[oid] = value
+
     for address in addresses:
         strip = socket.socket(type=socket.SOCK_DGRAM)
         strip.bind((address, 161))
@@ -85,8 +78,7 @@ def strips(*addresses: str) -> None:
             known = outlets[strip]
             found = min((each for each in known if each > oid), default=b"") if kind == _GET_NEXT else oid
             if kind == _SET and oid.startswith(_STATE) and oid in known:
-                known[oid] = value
-                switch("off" if all(each[oid][1] == _OFF for each in outlets.values()) else "on", NODES[oid[-1] - 1])
+                relays[NODES[oid[-1] - 1]].submit(switch_outlet, known, oid, value)
             error = (_NO_SUCH_NAME, b"\1") if found not in known else (b"\0", b"\0")
             binding = _coded((_OID, found or oid), known.get(found, value))
             answer = _coded(number, *((_INTEGER, each) for each in error), (_SEQUENCE, _coded((_SEQUENCE, binding))))
@@ -103,4 +95,4 @@ def _coded(*items: tuple[int, bytes]) -> bytes:
 
 
 if __name__ == "__main__":
-    {"board": board, "virsh": virsh, "strips": strips}[sys.argv[1]](*sys.argv[2:])
+    {"virsh": virsh, "strips": strips}[sys.argv[1]](*sys.argv[2:])

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from lab.namespaces.bmcs import Bmc, simulated_bmcs
 from tests.lab import power_devices
 from tests.lab.debian_site import Site, machines
 from tests.lab.health.test_health_diagnosis_on_debian import tells
@@ -35,21 +36,23 @@ def here(lines: Block | str) -> Block:
 
 @pytest.fixture
 def site() -> Iterator[Site]:
-    """Two nodes whose roots reach each other by ssh, and a third machine with the devices."""
+    """Two nodes whose roots reach each other by ssh, and a third machine with the PDUs and the hypervisor."""
     with machines(3, packages=["openssh-server", "fence-agents", "ipmitool", "snmp", "openipmi"]) as site:
         site.bring(Path(power_devices.__file__))
         site.allow_ssh()
         site.do(DEVICES, RACK)
-        for address in (*BOARDS.values(), *STRIPS):
+        for address in STRIPS:
             site.do(f"ip address add {address}/16 dev eth0", RACK)
         site.do(f"systemd-run -u strips /usr/local/bin/power_devices strips {' '.join(STRIPS)}", RACK)
-        site.do("cat >controller", RACK, stdin=power_devices.CONTROLLER)
-        for node, address in BOARDS.items():
-            site.do(f"cat >{node}", RACK, stdin=power_devices.BOARD.format(node=node, address=address))
-            site.do(f"systemd-run -u board-{node} ipmi_sim -n -c /root/{node} -f /root/controller -s /run", RACK)
         site.install(NODES)
         site.form(NODES, fencing=False)
         yield site
+
+
+@pytest.fixture(autouse=True)
+def bmcs(site: Site) -> Iterator[dict[str, Bmc]]:
+    with simulated_bmcs(site.lab, NODES) as bmcs:
+        yield bmcs
 
 
 @pytest.mark.long(seconds=330, watches=WATCHED)
@@ -77,7 +80,7 @@ def test_non_interactive_fence_setup(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=220, watches=WATCHED)
-def test_manual_setup_with_levels_and_manual_confirmation(site: Site) -> None:
+def test_manual_setup_with_levels_and_manual_confirmation(site: Site, bmcs: dict[str, Bmc]) -> None:
     board, strip, password = here(block("fencing.md", "## Manual setup")).commands
     # The page shows one of each kind.
     site.do(board)
@@ -95,7 +98,7 @@ def test_manual_setup_with_levels_and_manual_confirmation(site: Site) -> None:
     # Its board goes dark with a node.
     lost = serves(site)
     (other,) = set(NODES) - {lost}
-    site.do(f"systemctl stop board-{lost}", RACK)
+    bmcs[lost].stop()
     site.power_cut(lost)
     assert serves(site, but_on=lost, on=other) == other
     assert ("off", lost) in [(action, name) for _, action, name in site.lab.fencings], "both its outlets were off"
@@ -116,11 +119,12 @@ def test_manual_setup_with_levels_and_manual_confirmation(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=200, watches=(*WATCHED, "ipc/text/fence_agent_errors.py"))
-def test_health_reports_changed_bmc_password_and_its_advice_works(site: Site) -> None:
+def test_health_reports_changed_bmc_password_and_its_advice_works(site: Site, bmcs: dict[str, Bmc]) -> None:
     board = f"ip={BOARDS['node2']} username=admin password=secret pcmk_host_list=node2"
     site.configure(f"primitive board stonith:fence_ipmilan {board} op monitor interval=5s timeout=40s\n")
     site.wait_running("board")
-    site.do("sed -i s/secret/other/ node2; systemctl restart board-node2", RACK)
+    bmcs["node2"].stop()
+    bmcs["node2"].start(password="other")
     failed = r"^wrong  board is not running: its start failed on node1, node2: (.*), most recently .*: run '(crm .*)'$"
     told = tells(site, failed)
     assert told[1].startswith("Failed: Unable to obtain")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab import power_devices
+from lab.namespaces.bmcs import simulated_bmcs
 from tests.lab.debian_site import cluster
 from tests.lab.health.passive_node_faults import FAULTS
 from tests.unit.host.failover.certificates import certificate_and_key
@@ -36,9 +36,8 @@ printf 'frontend site\n bind :81\n' >>/etc/haproxy/haproxy.cfg
 useradd app; cp /bin/sleep /usr/local/bin/app; touch /etc/default/app
 printf '[Service]\nUser=app\nEnvironmentFile=/etc/default/app\nExecStart=/usr/local/bin/app 1d\n' \
     >/lib/systemd/system/app.service
-printf '#!/bin/sh\nexec python3 -IS /lab/power_devices.py "$@"\n' | install /dev/stdin /usr/local/bin/power_devices
 """
-BOARDS = {"node1": "172.16.20.201", "node2": "172.16.20.202"}
+BOARDS = {"node1": "172.16.20.101", "node2": "172.16.20.102"}
 MONITOR = "op monitor interval=60s timeout=60s"
 SERVICES = f"""
 rsc_defaults resource-stickiness=100 migration-threshold=3
@@ -74,23 +73,19 @@ ROUNDS = (
 
 @pytest.fixture
 def site():
-    """A pair whose services all run on node1. Each node simulates the BMC of the other."""
-    with cluster(2, packages=PACKAGES, fencing=False) as site:
+    """A pair whose services all run on node1."""
+    with cluster(2, packages=PACKAGES, fencing=False) as site, simulated_bmcs(site.lab) as bmcs:
         shared = site.lab.directory
         (shared / "front").write_text(FRONT)
         (shared / "expired.crt").write_bytes(certificate_and_key(days=-1)[0])
         for name, content in zip(("site.crt", "site.key"), certificate_and_key(days=30), strict=True):
             (shared / name).write_bytes(content)
-        site.bring(Path(power_devices.__file__))
         number = Path(f"/sys/block/{Path(site.lab.shared_disk(200)).name}/dev").read_text().replace(":", " ")
         site.everywhere(f"{PREPARE}mknod /dev/sdb1 b {number}")
         site.do(f"mount /dev/sdb1 /mnt; cp -a {DATA}/. /mnt; umount /mnt; crm node standby node2")
         devices = "property stonith-enabled=true\n"
-        for (node, address), host in zip(BOARDS.items(), reversed(BOARDS), strict=True):
-            site.do(f"ip address add {address}/16 dev eth0; cat >controller", host, stdin=power_devices.CONTROLLER)
-            site.do("cat >board", host, stdin=power_devices.BOARD.format(node=node, address=address))
-            site.do("systemd-run ipmi_sim -n -c /root/board -f /root/controller -s /run", host)
-            devices += f"primitive fence-{node} stonith:fence_ipmilan ip={address} pcmk_host_list={node} "
+        for node, bmc in bmcs.items():
+            devices += f"primitive fence-{node} stonith:fence_ipmilan ip={bmc.address} pcmk_host_list={node} "
             devices += "username=admin password=secret\n"
         site.configure(devices + SERVICES)
         site.do("crm resource secret job set fake hidden")

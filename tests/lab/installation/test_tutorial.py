@@ -11,21 +11,19 @@ The join token is replaced in the commands. The environment differs from a reade
 
 import re
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
+from lab.namespaces.bmcs import missing, simulated_bmcs
 from lab.namespaces.systemd_node import SystemdNode
-from tests.lab import power_devices
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import Site, join_line, machines
 from tests.manual import Block, block, blocks
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-NODES, RACK = ("node1", "node2"), "node3"
-BMCS = {"node1": "172.16.20.101", "node2": "172.16.20.102"}
-PACKAGES = ("apache2", "curl", "nfs-common", "ipmitool", "openipmi")
+NODES = ("node1", "node2")
+PACKAGES = ("apache2", "curl", "nfs-common", "ipmitool")
 FENCE_AGENTS = {SystemdNode: "fence-agents", Debian13Node: "fence-agents-ipmilan"}
 MOUNT_NFS = """\
 #!/bin/sh -e
@@ -37,7 +35,6 @@ mkdir -p /lab/empty /lab/export
 mount -t overlay -o "lowerdir=/lab/empty,upperdir=/lab/export,workdir=$(mktemp -d -p /lab),index=off" "$1" "$2"
 """
 IPMITOOL = '#!/bin/sh\nexec ipmitool.real -C 3 "$@"\n'
-POWER_DEVICES = '#!/bin/sh\nexec python3 -IS /lab/power_devices.py "$@"\n'
 SLOW_BOOT = {
     "multi-user.target.d/slow-boot.conf": "[Unit]\nWants=slow-boot.service\n",
     "slow-boot.service": "[Unit]\nBefore=heartbeat.service\n[Service]\nType=oneshot\n"
@@ -57,15 +54,14 @@ KINDS = [
 
 @pytest.fixture(params=KINDS)
 def site(request: pytest.FixtureRequest) -> Iterator[Site]:
-    """The tutorial's prerequisites. A third machine runs the BMCs."""
-    with machines(3, packages=(*PACKAGES, FENCE_AGENTS[request.param]), units=SLOW_BOOT, kind=request.param) as site:
-        site.bring(Path(power_devices.__file__))
-        site.do("install /dev/stdin /usr/local/bin/power_devices", RACK, stdin=POWER_DEVICES)
-        site.do("cat >controller", RACK, stdin=power_devices.CONTROLLER)
-        for node, address in BMCS.items():
-            site.do(f"ip address add {address}/16 dev eth0", RACK)
-            site.do(f"cat >{node}", RACK, stdin=power_devices.BOARD.format(node=node, address=address))
-            site.do(f"systemd-run ipmi_sim -n -c /root/{node} -f /root/controller -s /run", RACK)
+    """The tutorial's prerequisites."""
+    if reason := missing():
+        pytest.skip(reason)
+    with (
+        machines(2, packages=(*PACKAGES, FENCE_AGENTS[request.param]), units=SLOW_BOOT, kind=request.param) as site,
+        simulated_bmcs(site.lab),
+    ):
+        for node in NODES:
             site.do("cd /usr/bin; mv ipmitool ipmitool.real; install /dev/stdin ipmitool", node, stdin=IPMITOOL)
             site.do("install /dev/stdin /sbin/mount.nfs", node, stdin=MOUNT_NFS)
             site.do("cd /etc/apt; rm -f sources.list sources.list.d/*; cat >apt.conf.d/99lab", node, stdin=OFFLINE_APT)
