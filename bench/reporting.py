@@ -34,7 +34,7 @@ def cell(values: Sequence[float]) -> str:
 
 def ratio(measure: Sequence[float], what: Sequence[float]) -> str:
     """Format the median of `what` divided by the median of `measure`."""
-    if not measure or not what:
+    if not measure or not what or statistics.median(measure) == 0:
         return "-"
     return f"{statistics.median(what) / statistics.median(measure):.2f} x"
 

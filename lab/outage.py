@@ -43,8 +43,13 @@ def outage_after(samples: list[Sample], kind: Kind, cause: int) -> AnswerGap | N
     Attempts that were in progress at `cause` are included. The longest outage is used because brief interruptions may
     precede the failover.
     """
+    return max(outages_after(samples, kind, cause), key=lambda gap: gap.milliseconds, default=None)
+
+
+def outages_after(samples: list[Sample], kind: Kind, cause: int) -> list[AnswerGap]:
+    """Return all outages that ended after the time `cause`, in order."""
     mine = sorted((sample for sample in samples if sample.kind == kind), key=lambda sample: sample.sent)
-    longest: AnswerGap | None = None
+    gaps = []
     last_good: int | None = None
     failed_since = False
     for sample in mine:
@@ -52,12 +57,10 @@ def outage_after(samples: list[Sample], kind: Kind, cause: int) -> AnswerGap | N
             failed_since = failed_since or sample.ended >= cause
             continue
         if failed_since and last_good is not None:
-            gap = AnswerGap(last_good, sample.ended)
-            if longest is None or gap.milliseconds > longest.milliseconds:
-                longest = gap
+            gaps.append(AnswerGap(last_good, sample.ended))
         failed_since = False
         last_good = sample.sent
-    return longest
+    return gaps
 
 
 class Recording:

@@ -1,25 +1,45 @@
-"""Measures the downtime that a client sees after a power cut, a hung node, a killed nginx and a planned move.
+"""Measures how soon a cluster recovers from a failure, and how long a temporary fault may last without harm.
 
 The nodes run Debian 13, and fence each other with fence_ipmilan and simulated BMCs. Each product uses its own resource
-agents. The client requests a page every 20 ms. The faults are spread evenly over the monitor interval of 10 s.
+agents. The client requests a page every 20 ms.
+
+faults that run --rounds times, spread evenly over the monitor interval of 10 s:
+  power-cut      the active node is switched off, and its BMC stays reachable
+  hang           the active node has power, but is silent
+  kill           nginx is killed
+  move           an administrator moves the service
+
+temporary faults, which run once for each of --durations:
+  switch         the switch drops all traffic, including the client's and the BMCs'
+  partition      the same, but the BMCs stay reachable
+  stall          the active node's processes are paused
+  stall-passive  another node's processes are paused
+
+The downtime of a temporary fault includes the fault itself. "restart" means that nginx was restarted on any node.
 
 products:
   pacekeeper              the settings of `crm cluster init`, `fence-setup` and the nginx wizard
   pacekeeper-corosync     the same with `--engine corosync`
   pacemaker               the settings of crmsh's `cluster init`; in a pair, the passive node waits 5 s before fencing
-  pacemaker-3s            the same with Corosync's default token timeout, which equals Pacekeeper's deadtime
+  pacemaker-3s            the same with Corosync's default token timeout
   pacemaker-crmsh-delays  like pacemaker, but with the much longer fencing delays that crmsh gives a pair
 """
 
 import argparse
+import math
+import multiprocessing
+import os
 import sys
+from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from bench import memory
-from bench.downtime.bmcs import Bmcs
-from bench.downtime.faults import FAULTS, Experiment, Phases
+from bench.downtime.faults import FAULTS, TEMPORARY_FAULTS, Experiment
 from bench.downtime.products import PRODUCTS
-from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, spread, table
+from bench.downtime.results import ClusterResults, recovery_table, tolerance_table
+from bench.reporting import clean_up_on_sigterm, machine, print_line
+from lab.namespaces import bmcs
 from lab.namespaces.node import LabError, Node
 from lab.namespaces.systemd_node import unavailable
 from tests.lab.debian_13 import Debian13Node
@@ -46,8 +66,7 @@ class BenchmarkNode(Debian13Node):
         return images.image(13, _PACKAGES)
 
 
-def main() -> int:
-    """Run the benchmark and print its results. Return 1 if a cluster fails."""
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="python -m bench.downtime", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -55,12 +74,24 @@ def main() -> int:
         "--products",
         nargs="+",
         choices=PRODUCTS,
-        default=["pacekeeper", "pacemaker", "pacemaker-3s"],
+        default=["pacekeeper", "pacemaker"],
         metavar="PRODUCT",
-        help="the first is compared with the others (default: pacekeeper pacemaker pacemaker-3s)",
+        help="the first is compared with the others (default: pacekeeper pacemaker)",
     )
     parser.add_argument("--nodes", nargs="+", type=int, choices=(2, 3), default=[2, 3])
-    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
+    faults = [*FAULTS, *TEMPORARY_FAULTS]
+    parser.add_argument("--faults", nargs="+", choices=faults, default=faults, metavar="FAULT", help="default: all")
+    parser.add_argument(
+        "--durations",
+        nargs="+",
+        type=float,
+        default=[2, 6, 8, 10, 15, 30],
+        metavar="SECONDS",
+        help="the lengths of each temporary fault (default: 2 6 8 10 15 30)",
+    )
+    parser.add_argument(
+        "--parallel", action="store_true", help="run all clusters at once; this distorts kill, move and --idle"
+    )
     parser.add_argument("--rounds", type=int, default=5, help="repetitions of each fault (default: 5)")
     parser.add_argument(
         "--idle", type=int, metavar="SECONDS", help="also measure the active node's memory and CPU usage"
@@ -69,42 +100,92 @@ def main() -> int:
     options = parser.parse_args()
     if options.rounds < 1:
         parser.error("--rounds must be at least 1")
-    if reason := unavailable():
+    if not all(0 < seconds < math.inf for seconds in options.durations):
+        parser.error("--durations must be positive numbers")
+    if reason := unavailable() or bmcs.missing():
         parser.error(reason)
+    return options
+
+
+def main() -> int:
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
+    options = parse_options()
     clean_up_on_sigterm()
     print_line(machine())
+    clusters = [(product, count) for count in options.nodes for product in options.products]
     try:
-        for count in options.nodes:
-            results = {product: measure(product, count, options) for product in options.products}
-            for fault in options.faults:
-                print_line(report(f"{fault}, {count} nodes", {name: runs[fault] for name, runs in results.items()}))
+        results = dict(zip(clusters, measure_all(clusters, options), strict=True))
     except KeyboardInterrupt:
         return 130
+    for count in options.nodes:
+        for fault in options.faults:
+            title = f"{fault}, {count} nodes"
+            if fault in FAULTS:
+                runs = {name: results[name, count].recoveries.get(fault, []) for name in options.products}
+                print_line(f"\n{recovery_table(title, runs)}")
+            else:
+                outcomes = {name: results[name, count].outcomes.get(fault, []) for name in options.products}
+                print_line(f"\n{tolerance_table(title, options.durations, outcomes)}")
+    return int(any(each.has_failed for each in results.values()))
+
+
+def measure_all(clusters: Sequence[tuple[str, int]], options: argparse.Namespace) -> list[ClusterResults]:
+    """Measure each pair of a product and a node count, in sequence or in parallel."""
+    if not options.parallel:
+        return [measure(product, count, options) for product, count in clusters]
+    with ProcessPoolExecutor(len(clusters), multiprocessing.get_context("fork"), _initialize_worker) as pool:
+        try:
+            futures = [pool.submit(measure, product, count, options) for product, count in clusters]
+            return [future.result() for future in futures]
+        except KeyboardInterrupt:
+            for worker in multiprocessing.active_children():
+                worker.terminate()
+            raise
+
+
+def _initialize_worker() -> None:
+    """Leave Ctrl-C to the parent, because a second signal would interrupt the worker's cleanup."""
+    os.setpgrp()
+    clean_up_on_sigterm()
+
+
+def measure(product: str, count: int, options: argparse.Namespace) -> ClusterResults:
+    """Set up a new cluster and return its measurements. If it fails, print the error and return those so far."""
+    results = ClusterResults()
+    label = f"{product}, {count} nodes"
+    try:
+        with (
+            machines(count, packages=["openssh-server"], kind=BenchmarkNode) as site,
+            bmcs.simulated_bmcs(site.lab, boot_nodes=False) as devices,
+        ):
+            PRODUCTS[product](site, devices)
+            # Prevent failback, which would only prolong the pauses between measurements.
+            site.do("crm_attribute --type rsc_defaults --name resource-stickiness --update 100")
+            if options.show_settings:
+                print_line(site.ask(_SHOW_SETTINGS))
+            experiment = Experiment(site, devices)
+            if options.idle:
+                print_line(f"  {label}, idle: {idle_usage(site[experiment.prepare()], options.idle)}")
+            run_faults(experiment, label, options, results)
     except (LabError, images.CannotBootstrap) as error:
-        sys.stderr.write("\n".join([f"downtime: {error}", *getattr(error, "__notes__", ()), ""]))
-        return 1
-    return 0
-
-
-def measure(product: str, count: int, options: argparse.Namespace) -> dict[str, list[Phases]]:
-    """Set up a new cluster and return the measurements of each fault."""
-    results: dict[str, list[Phases]] = {fault: [] for fault in options.faults}
-    with machines(count + 1, packages=["openssh-server"], kind=BenchmarkNode) as site:
-        *nodes, bmc_host = site.names
-        bmcs = Bmcs(site, nodes, bmc_host)
-        PRODUCTS[product](site, bmcs)
-        # Prevent failback, which would only prolong the pauses between measurements.
-        site.do("crm_attribute --type rsc_defaults --name resource-stickiness --update 100")
-        if options.show_settings:
-            print_line(site.ask(_SHOW_SETTINGS))
-        experiment = Experiment(site, bmcs)
-        if options.idle:
-            print_line(f"  {product}, {count} nodes, idle: {idle_usage(site[experiment.prepare()], options.idle)}")
-        for fault, runs in results.items():
-            for number in range(options.rounds):
-                runs.append(FAULTS[fault](experiment, (number + 0.5) / options.rounds))
-                print_line(f"  {product}, {count} nodes, {fault}: {sum(runs[-1].values())} ms {runs[-1]}")
+        sys.stderr.write("\n".join([f"downtime: {label}: {error}", *getattr(error, "__notes__", ()), ""]))
+        results.has_failed = True
     return results
+
+
+def run_faults(experiment: Experiment, label: str, options: argparse.Namespace, results: ClusterResults) -> None:
+    """Inject the selected faults. Print each measurement and add it to `results`."""
+    for fault in options.faults:
+        if fault in FAULTS:
+            for number in range(options.rounds):
+                phases = FAULTS[fault](experiment, (number + 0.5) / options.rounds)
+                results.recoveries.setdefault(fault, []).append(phases)
+                print_line(f"  {label}, {fault}: {sum(phases.values())} ms {phases}")
+        else:
+            for seconds in options.durations:
+                outcome = TEMPORARY_FAULTS[fault](experiment, seconds)
+                results.outcomes.setdefault(fault, []).append(outcome)
+                print_line(f"  {label}, {fault} of {seconds:g} s: {outcome}")
 
 
 def idle_usage(node: Node, seconds: int) -> str:
@@ -112,17 +193,6 @@ def idle_usage(node: Node, seconds: int) -> str:
     with_tools, percent = memory.measure_node(node, "idle", seconds)
     mib = memory.without_tool_server(node).pss_kib / 1024
     return f"{percent:.2f}% of a core, {mib:.0f} MiB, or {with_tools.pss_kib / 1024:.0f} MiB after using a tool"
-
-
-def report(title: str, results: dict[str, list[Phases]]) -> str:
-    """Format each product's downtime, its ratio to the first product's, and the median of each phase."""
-    downtimes = {product: [sum(run.values()) for run in runs] for product, runs in results.items()}
-    first = next(iter(results))
-    rows = [[f"{title} (ms)", "downtime", f"{first} / this", *results[first][0]]]
-    for product, runs in results.items():
-        phases = [f"{spread([run[phase] for run in runs]).median:.0f}" for phase in runs[0]]
-        rows.append([product, cell(downtimes[product]), ratio(downtimes[product], downtimes[first]), *phases])
-    return f"\n{table(rows)}"
 
 
 if __name__ == "__main__":

@@ -1,15 +1,15 @@
 """Sets up each product with its own commands: the cluster, IPMI fencing, and nginx behind a virtual IP."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 
-from bench.downtime.bmcs import LOGIN, Bmcs
 from bench.service import ADDRESS
+from lab.namespaces.bmcs import LOGIN, Bmc
 from tests.lab.debian_site import Site, join_line
 
 GROUP, SERVER = "g-web", "web"
 MONITOR_S = 10
-Setup = Callable[[Site, Bmcs], None]
+Setup = Callable[[Site, Mapping[str, Bmc]], None]
 _PROFILES = "/etc/crm/profiles.yml"
 _PACEMAKER_SERVICE = f"""\
 primitive web-vip ocf:heartbeat:IPaddr2 params ip={ADDRESS} op monitor interval={MONITOR_S}s timeout=20s
@@ -18,29 +18,29 @@ group {GROUP} web-vip {SERVER}
 """
 
 
-def set_up_pacekeeper(site: Site, bmcs: Bmcs, *, init_options: str = "") -> None:
-    first, *others = nodes = list(bmcs.addresses)
+def set_up_pacekeeper(site: Site, bmcs: Mapping[str, Bmc], *, init_options: str = "") -> None:
+    first, *others = nodes = list(bmcs)
     site.install(nodes, shared=False)
     site.do(f"pacekeeper crm cluster init -y -i eth0 {init_options}; crm cluster add --withdraw", first)
     for node in others:
         site.do(f"pacekeeper {join_line(site.do('crm cluster add', first))} -y", node)
     site.wait_online(*nodes)
-    addresses = " ".join(f"{node}:ip={address}" for node, address in bmcs.addresses.items())
+    addresses = " ".join(f"{node}:ip={bmc.address}" for node, bmc in bmcs.items())
     site.do(f"crm -y cluster fence-setup fence_ipmilan {LOGIN} {addresses}")
     site.do(f"crm -y script run nginx id={SERVER} virtual-ip:ip={ADDRESS}")
 
 
-def set_up_pacemaker(site: Site, bmcs: Bmcs, *, token_ms: int = 0, has_crmsh_delays: bool = False) -> None:
+def set_up_pacemaker(site: Site, bmcs: Mapping[str, Bmc], *, token_ms: int = 0, has_crmsh_delays: bool = False) -> None:
     """Set up Pacemaker with crmsh.
 
     If fence devices exist when the second node joins, crmsh adds delays of 60 to 90 s against a fence race. Without
     `has_crmsh_delays`, a pair gets the equivalent of Pacekeeper's protection instead: the passive node waits 5 s.
     """
-    first, *others = nodes = list(bmcs.addresses)
+    first, *others = nodes = list(bmcs)
     devices = "".join(
-        f"primitive fence-{node} stonith:fence_ipmilan params ip={address} {LOGIN} pcmk_host_list={node}\n"
+        f"primitive fence-{node} stonith:fence_ipmilan params ip={bmc.address} {LOGIN} pcmk_host_list={node}\n"
         f"location fence-{node}-elsewhere fence-{node} -inf: {node}\n"
-        for node, address in bmcs.addresses.items()
+        for node, bmc in bmcs.items()
     )
     site.allow_ssh()
     # Debian's crmsh 5.0 needs a writable directory for hacluster's key and bash as sh. Its csync2 setup does not work.
