@@ -128,3 +128,8 @@ def primitives(document: Element) -> list[str]:
     if configuration is None:
         return []
     return [element.get("id", "") for element in descendants(configuration) if element.tag == "primitive"]
+
+
+def resource_default_names(configuration: Element) -> set[str]:
+    """Return the names of the meta attributes that `rsc_defaults` sets, with or without a rule."""
+    return {pair.get("name", "") for pair in configuration.iterfind("rsc_defaults/meta_attributes/nvpair")}

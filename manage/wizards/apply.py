@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from cib.catalogue.initial_defaults import RECOVERY_POLICY
 from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import kind_with_article
+from manage.configuration.sections import kind_with_article, resource_default_names
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.line_continuation import logical_lines
 from manage.language.parse import parse_line
 from manage.language.parsed_objects import (
+    AttributeSet,
     Bundle,
     Colocation,
     ConfigurationObject,
     Container,
     FencingTopology,
     Location,
+    Operations,
     Order,
     Primitive,
 )
@@ -25,8 +30,26 @@ Named = Primitive | Bundle | Container | Location | Colocation | Order
 
 def objects_of(filled: FilledWizard, copy: WorkingCopy) -> list[ConfigurationObject]:
     """Return the configuration objects that the wizard generates for this cluster. Raises WizardError."""
-    things = [parse_line(line) for _, line in logical_lines(filled.lines())]
+    inherited = resource_default_names(copy.root).intersection(RECOVERY_POLICY)
+    things = [_without_meta(parse_line(line), inherited) for _, line in logical_lines(filled.lines())]
     return [prepend_levels(each, copy.document) if isinstance(each, FencingTopology) else each for each in things]
+
+
+def _without_meta(thing: ConfigurationObject, names: set[str]) -> ConfigurationObject:
+    """Remove meta attributes from a resource, so that the cluster's defaults apply."""
+
+    def reduced(part: AttributeSet) -> tuple[AttributeSet, ...]:
+        pairs = tuple(pair for pair in part.pairs if part.keyword != "meta" or pair.name not in names)
+        return (replace(part, pairs=pairs),) if pairs or not part.pairs else ()
+
+    if isinstance(thing, Bundle):
+        return replace(thing, sets=tuple(each for part in thing.sets for each in reduced(part)))
+    if isinstance(thing, Primitive):
+        parts: list[AttributeSet | Operations] = []
+        for part in thing.parts:
+            parts += reduced(part) if isinstance(part, AttributeSet) else (part,)
+        return replace(thing, parts=tuple(parts))
+    return thing
 
 
 def apply_wizard(copy: WorkingCopy, filled: FilledWizard) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 from jinja2 import Environment, StrictUndefined, pass_context
 from jinja2.runtime import Context
 
+from cib.catalogue.initial_defaults import RECOVERY_POLICY
 from manage.language.word_splitting import quote
 from manage.wizards.parameter_types import pairs
 
@@ -49,7 +50,8 @@ def _environment(finalize: Callable[[object], str] | None) -> Environment:
         autoescape=False,
         finalize=finalize,
     )
-    environment.globals.update(given=_given, pairs=pairs)
+    policy = _AlreadyQuoted(" ".join(map("=".join, RECOVERY_POLICY.items())))
+    environment.globals.update(given=_given, pairs=pairs, recovery_policy=policy)
     return environment
 
 
