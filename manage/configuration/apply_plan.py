@@ -12,7 +12,7 @@ from manage.configuration.object_comparison import are_equivalent, significant_i
 from manage.configuration.object_sort_order import arrange
 from manage.configuration.sections import configuration_in, object_id, section_for
 from manage.configuration.undeclared_values import OperatorState, UndeclaredValues
-from manage.configuration.value_owners import owned_constraints, owned_values
+from manage.configuration.value_owners import Owner, owned_constraints, owned_values
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import PATTERNS
 
@@ -67,7 +67,9 @@ def declared_differences(one: Element, other: Element) -> list[str]:
 
 def _declared_part(cib: Element) -> Element:
     configuration = clone(configuration_in(cib))
-    pairs = [each.pair for each in owned_values(configuration) if not each.is_applied]
+    pairs = [
+        each.pair for each in owned_values(configuration) if not each.is_applied and each.owner is not Owner.INITIAL
+    ]
     for element in (*pairs, *owned_constraints(configuration)):
         remove_element(element)
     return configuration

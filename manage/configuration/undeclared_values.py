@@ -14,7 +14,7 @@ from manage.actions.move_constraints import node_of
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.object_comparison import are_equivalent, significant_ids
 from manage.configuration.resource_hierarchy import Nesting
-from manage.configuration.sections import section_for
+from manage.configuration.sections import resource_default_names, section_for
 from manage.configuration.value_owners import (
     PROPERTIES,
     Holder,
@@ -183,6 +183,9 @@ class UndeclaredValues:
 
         If the new configuration drops or overrides the value, add it to `lost`.
         """
+        if value.owner is Owner.INITIAL:
+            # A kept default would take precedence over a value that the file sets under a rule.
+            return [] if value.name in resource_default_names(self._new.root) else [value.holder]
         declared = self._declared(value.holder, value)
         if declared == value.value:
             return []

@@ -10,6 +10,7 @@ from zlib import crc32
 from msgspec import Struct
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
+from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, parent_of, tag_of
 from cib.typed_views.claims import SAVED_PREFIX
@@ -33,6 +34,8 @@ class Owner(Enum):
     """Live state of the cluster or an agent. A copy in a file is outdated."""
     AUTOMATIC = auto()
     """A value that is filled in automatically, but that a file may set."""
+    INITIAL = auto()
+    """A resource default that still has the value of a new cluster."""
     OPERATOR = auto()
     SECRET = auto()
     UNKNOWN = auto()
@@ -142,6 +145,8 @@ def _owner(holder: Element, set_tag: str, name: str, value: str, agents: Configu
         if set_tag != "utilization" and is_cluster_attribute(name, agents.own):
             return Owner.CLUSTER
         return _node_attribute_owner(holder, name, value) if holder.tag == "node" else _property_owner(name)
+    if holder.tag == "rsc_defaults" and INITIAL_RESOURCE_DEFAULTS.get(name) == value:
+        return Owner.INITIAL
     if set_tag == "meta_attributes":
         return Owner.OPERATOR if name in _OPERATOR_META else None
     if set_tag == "utilization":
