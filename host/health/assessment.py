@@ -10,6 +10,7 @@ from crmd.messages import Divergence
 from host.health.database_replication import about_replication
 from host.health.failover.findings import about_failover
 from host.health.failover.readiness import Observed, assess_failover
+from host.health.recovery_policy import about_recovery_policy
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
@@ -50,6 +51,7 @@ def all_findings(
     if (run := rolling_restart_record.read(document)) is not None:
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
+    live = [*live, *about_recovery_policy(document)]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None

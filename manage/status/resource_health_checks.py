@@ -6,9 +6,11 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
+from cib.catalogue.initial_defaults import MIGRATION_THRESHOLD, RECOVERY_POLICY
+from cib.values.attribute_names import base_name
 from ipc.status_notices import migration_target_topic
 from lrmd.messages import OperationStatus
-from manage.common.suggested_fix import advise
+from manage.common.suggested_fix import Remedy, advise
 from manage.status.config_change_summary import label_for_enabling
 from manage.status.health_finding import REMEMBERED_S, RISK, WRONG, Finding
 from manage.status.model import ClusterStatus, FailureView, ResourceView, ToleratingMonitor
@@ -83,11 +85,13 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
     Resources in `idle` are skipped, because they are already reported as not running.
     """
     reported = {name for each in idle for name in each.names}
+    thresholds: dict[str, int] = {}
     places: dict[str, list[tuple[int, str, int]]] = {}
     for node, histories in status.history:
         for history in histories:
             if history.fail_count > 0 and history.resource not in reported:
                 places.setdefault(history.resource, []).append((history.last_failure, node.name, history.fail_count))
+                thresholds[history.resource] = history.threshold or _INFINITELY_OFTEN
     remote = {node.name for node in status.nodes if node.kind != "cluster"}
     for resource, failures in places.items():
         subject = f"the connection to {resource}" if resource in remote else resource
@@ -95,8 +99,12 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
         last, where, count = max(failures)
         failure = newest_failure(status, resource, where)
         often = f" {count} times" if 1 < count < _INFINITELY_OFTEN else ""
-        if _FLAPPING_COUNT <= count < _INFINITELY_OFTEN and status.summary.updated - last < _FLAPPING_S:
+        advice = show_failures(resource)
+        # A resource that has reached its threshold has left the node.
+        if _FLAPPING_COUNT <= count < thresholds[resource] and status.summary.updated - last < _FLAPPING_S:
             level, code, summary = WRONG, "failures.flapping", f"{subject} keeps failing,{often} on {where}"
+            if thresholds[resource] >= _INFINITELY_OFTEN and resource not in remote:
+                advice = _crash_loop_advice(resource)
         else:
             level, code, summary = RISK, "failures.failed", f"{subject} has failed{often} on {', '.join(nodes)}"
         finding = Finding.of(
@@ -104,12 +112,19 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
             code,
             summary,
             _with_task(failure) if failure is not None else "",
-            remedy=show_failures(resource),
+            remedy=advice,
             last=last,
             resources=(resource,),
             facts={"nodes": nodes, "count": count},
         )
         yield replace(finding, text=f"{summary} ({finding.cause})") if finding.cause else finding
+
+
+def _crash_loop_advice(resource: str) -> Remedy:
+    """Return the advice for a resource that is restarted on one node indefinitely."""
+    setting = f"{MIGRATION_THRESHOLD} {RECOVERY_POLICY[MIGRATION_THRESHOLD]}"
+    failover = f"Make it fail over with 'crm resource meta {base_name(resource)} set {setting}'"
+    return advise(f"{failover}, or show the error output", "crm resource failures", resource)
 
 
 def about_missing_secrets(status: ClusterStatus, idle: list[StoppedResources]) -> Iterator[Finding]:

@@ -124,3 +124,16 @@ def test_an_empty_configuration_that_was_set_aside_is_no_risk() -> None:
     kept = Divergence("kept-1.xml", (0, 1, 0), "", "it was replaced", 100)
     assert codes(list(about_divergences([kept, replace(kept, is_empty=True)], 100))) == ["configuration.diverged"]
     assert not list(about_divergences([replace(kept, edit="pending"), replace(kept, edit="closed")], 100))
+
+
+def test_a_crash_loop_without_a_threshold_gets_a_failover_command() -> None:
+    count = 'name="fail-count-vip#monitor_10000" value='
+    looping = f'{count}"7"/><nvpair id="last" name="last-failure-vip#monitor_10000" value="1000"'
+    status = read_status_with_services(TWO_NODES.replace(f'{count}"1"', looping).encode(), 1000)
+    (finding,) = (each for each in findings(status, [], []) if each.code == "failures.flapping")
+    assert "'crm resource meta vip set migration-threshold 3'" in finding.line(1000)
+
+    limit = '<meta_attributes id="d"><nvpair id="d-t" name="migration-threshold" value="3"/></meta_attributes>'
+    limited = TWO_NODES.replace("</configuration>", f"<rsc_defaults>{limit}</rsc_defaults></configuration>")
+    status = read_status_with_services(limited.replace(f'{count}"1"', looping).encode(), 1000)
+    assert "failures.flapping" not in codes(findings(status, [], []))

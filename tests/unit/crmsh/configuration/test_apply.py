@@ -425,3 +425,28 @@ def test_load_reads_json(site: Site) -> None:
     site.file.write_text(site.show("json db").replace('"1"', "1.10"))
     site.crm(f"configure load update {site.file}")
     assert "fake=1.10" in site.show("db site")
+
+
+POLICY = "configure rsc_defaults resource-stickiness=1 migration-threshold=3 start-retry-delay=5s"
+
+
+def test_the_defaults_of_a_new_cluster_are_kept_unless_the_file_sets_them(site):
+    site.crm(POLICY)
+    assert "keeping migration-threshold=3 of rsc_defaults" in site.matches(SITE, "--discard-operator-state").err
+
+    site.changes(f"{SITE}rsc_defaults resource-stickiness=100\n")
+    assert {"resource-stickiness=100", "migration-threshold=3", "start-retry-delay=5s"} <= set(site.show().split())
+
+    site.changes(f"{SITE}rsc_defaults day: rule date spec hours=8-17 migration-threshold=9\n")
+    assert ("migration-threshold=3" in site.show(), "start-retry-delay=5s" in site.show()) == (False, True)
+
+
+def test_health_offers_the_defaults_and_wizards_then_inherit_them(site):
+    site.start()
+    offer = run(site.cib, "cluster health")
+    assert (offer.failed, f"run 'crm {POLICY}'" in offer.out) == (False, True)
+
+    site.crm(POLICY, "script run virtual-ip id=address ip=192.0.2.9")
+
+    assert "recovery policy" not in run(site.cib, "cluster health").out
+    assert "meta" not in site.show("address")
