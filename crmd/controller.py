@@ -335,8 +335,8 @@ class Controller:
                 member.cib.wall = (now + offset_ms) // 1000
                 if dc is not None:
                     dc.coordinator.set_wall_offset(offset_ms)
-            case Paused(duration_ms):
-                member.paused(duration_ms, self.state, now)
+            case Paused():
+                member.paused(event, self.state, now)
             case TimerFired(name):
                 self._timer(name)
             case _:

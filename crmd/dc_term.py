@@ -140,7 +140,7 @@ class DcTerm:
             term,
             me,
             settings.incarnation,
-            join_bound_ms=settings.join_bound_ms,
+            join_bound_ms=settings.unresponsive_ms(cluster.deadtime_ms),
             # Only a fallback: the member's own supervisor reports when the restart has taken too long.
             restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )

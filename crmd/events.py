@@ -109,6 +109,8 @@ class Paused(msgspec.Struct, frozen=True, tag=True):
     """This process stalled for longer than deadtime. This event precedes all input that arrived during the stall."""
 
     duration_ms: int
+    view: int = 0
+    """The view that the heartbeat daemon reported after the stall, or 0 if it has none or did not answer."""
 
 
 class NodeTaskDone(msgspec.Struct, frozen=True, tag=True):
@@ -302,9 +304,11 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     vote_bound_ms: int = 1000
     """How long an election waits for the vote of a running controller."""
     join_bound_ms: int = 5000
-    """How long the DC waits for a member's join request or confirmation before treating its controller as gone."""
+    """The initial timeout for the winner's join offer, and for the other steps of a join that are retried."""
+    busy_bound_ms: int = 20_000
+    """How long a running controller may be too busy to reply. Its supervisor replaces a hung controller sooner."""
     beat_ms: int = 1000
-    """The interval between the DC's status broadcasts. Four missed intervals trigger a new election."""
+    """The interval between the DC's status broadcasts."""
     resend_ms: int = 2000
     """How long to wait for the acknowledgement of a result before resending it."""
     leave_bound_ms: int = 10_000
@@ -317,3 +321,10 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     """The node's PCMK_node_action_limit."""
     zone: tzinfo = UTC
     """The time zone for dates in rules that have no UTC offset. The scheduler must use the same zone."""
+
+    def unresponsive_ms(self, deadtime_ms: int) -> int:
+        """Return the silence after which the other members give up on a running controller.
+
+        A network outage or a stall can last for almost deadtime without changing the view.
+        """
+        return deadtime_ms + self.busy_bound_ms

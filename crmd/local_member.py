@@ -21,6 +21,7 @@ from crmd.events import (
     ControllerSettings,
     FromLink,
     LinkEnded,
+    Paused,
     RunNodeTask,
     ToClient,
     ToHeartbeat,
@@ -161,6 +162,7 @@ class LocalMember:
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
         self.election.goes_ahead = lambda: remote_feature_set.is_declared(cib)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
+        self._settings = settings
         links = count(1)
         self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)
         self.pings = Pings(outbox, links)
@@ -172,7 +174,7 @@ class LocalMember:
             self.connections,
             cib,
             settings.beat_ms,
-            self.election.timeout_factor,
+            self._unresponsive_ms,
         )
         follower.start_state, follower.action_limit = settings.start_state, settings.action_limit
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
@@ -339,9 +341,18 @@ class LocalMember:
         self.election.next_round(reason, now)
         return True
 
-    def paused(self, duration_ms: int, state: State, now: Milliseconds) -> None:
-        """Start a new election after this process stalled, before acting on any state that may now be outdated."""
-        self._outbox.note("warning", "paused", f"the controller was stalled for {duration_ms} ms")
+    def _unresponsive_ms(self) -> int:
+        return self._settings.unresponsive_ms(self.membership.settings.deadtime_ms)
+
+    def paused(self, pause: Paused, state: State, now: Milliseconds) -> None:
+        """Start a new election if the other members may have continued without this stalled controller.
+
+        Otherwise the term continues. On an overloaded node, each election's join would cause the next stall.
+        """
+        self._outbox.note("warning", "paused", f"the controller was stalled for {pause.duration_ms} ms")
+        is_still_member = self.membership.view is not None and self.membership.view.number == pause.view
+        if is_still_member and pause.duration_ms < self._unresponsive_ms():
+            return
         # Do not vote as acting DC, because the others may have elected a new one.
         if self.membership.view is not None and state is not State.STOPPING:
             self.election.standing = Candidacy(is_dc=False, served=0)

@@ -20,15 +20,15 @@ from heartbeat.config.links import Link, Mcast, describe
 from heartbeat.environment_file import unit_options
 from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6
-from heartbeat.messages import STACK_NAMES, Status, StatusQuery
+from heartbeat.messages import STACK_NAMES
 from heartbeat.network.links import LinkError, LinkPlan, group_links, require_device, require_ipv6
 from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
 from heartbeat.node_name_checks import name_problems, sbd_slot_problems
+from heartbeat.status_query import running_status
 from ipc import entry_points, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.text.config_file_errors import Problem, Severity, has_errors, render
-from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 SUBPROCESS_S_MAX = 300.0
 """The timeout of the checker subprocess. It is generous so that high load does not prevent a node from starting."""
@@ -276,16 +276,6 @@ def _node_names(checked: CheckedFiles) -> Sequence[str]:
     from heartbeat.corosync.config_files import listed_nodes  # noqa: PLC0415 - slow to import
 
     return [each.name for each in listed_nodes()]
-
-
-def running_status(directories: NodeDirectories) -> Status | None:
-    """Return the status of the local daemon, or None if it does not answer."""
-    try:
-        with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
-            connection.send(msgspec.msgpack.encode(StatusQuery()))
-            return msgspec.msgpack.decode(connection.receive(), type=Status)
-    except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
-        return None
 
 
 def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:

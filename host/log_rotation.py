@@ -12,7 +12,7 @@ import msgspec
 
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from heartbeat.file_changes import ReloadResult, TakeFiles
-from heartbeat.preflight_checks import running_status
+from heartbeat.status_query import running_status
 from host.joining import remoted_control
 from ipc import exit_codes
 from ipc.access.permission_denied_reply import NotPermitted

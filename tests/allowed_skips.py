@@ -54,6 +54,7 @@ ALLOWED = (
         ("property/cib/test_patches_of_pacemaker.py",), "only Pacemaker 2.1", "Pacemaker 3 cannot write legacy patches"
     ),
     AllowedSkip(("unit/cib/test_catalogue.py",), "the document sets it", "the test's CIB overrides this default"),
+    AllowedSkip(("lab/faults/test_overload.py",), "no cgroup can limit", "a test cannot enable the host's controllers"),
 )
 
 

@@ -104,6 +104,7 @@ from heartbeat.messages import (
     StopRequested,
     Welcome,
 )
+from heartbeat.status_query import current_view
 from ipc import exit_codes, node_options
 from ipc.files.background_writer import BackgroundWriter
 from ipc.files.node_directories import NodeDirectories
@@ -163,7 +164,7 @@ class ControllerDaemon:
         self._start_state_pending = place.directories.start_state_pending
         self._core = _make_core(place, welcome, inputs.last_number())
         self._alerts = AlertDispatcher(welcome.node, directories, log.note)
-        self._pump = EventPump(self._handle, self._perform)
+        self._pump = EventPump(self._handle, self._perform, current_view=lambda: current_view(directories))
         self._worker = SchedulerProcess(self._whole_document, self._pump.post, log.note)
         self._inputs = InputWriter(inputs, log.note)
         self._decided_at = 0

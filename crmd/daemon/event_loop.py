@@ -45,7 +45,10 @@ class EventPump:
         perform: Callable[[Effect], None],
         clock: Callable[[], Milliseconds] = boottime_ms,
         wall: Callable[[], int] = wall_ms,
+        current_view: Callable[[], int] = lambda: 0,
     ) -> None:
+        """Create the pump. `current_view` is called after a stall, and may block (see `Paused.view`)."""
+        self._current_view = current_view
         self._handle = handle
         self._perform = perform
         self._clock = clock
@@ -142,7 +145,10 @@ class EventPump:
         silent_ms = now - self._alive_at
         self._alive_at = now
         if self._pause_ms and silent_ms > self._pause_ms:
-            self._deliver(Paused(silent_ms), now)
+            view = self._current_view()
+            if not view:  # The time that an unanswered query took is not another stall.
+                self._alive_at = self._clock()
+            self._deliver(Paused(silent_ms, view), self._clock())
 
     def _next(self, now: Milliseconds) -> Event | None:
         self._drop_stale_timers()

@@ -278,8 +278,7 @@ class Join:
         entry.missed = True
         text = (
             f"{name} sends heartbeats, but its controller does not answer, so no resources can be "
-            "managed. Check that the firewall allows TCP between the nodes on the port set by 'udpport' "
-            "in ha.cf."
+            f"managed. Check the load on {name}, and that the firewall allows TCP between the nodes."
         )
         self._outbox.note("error", "join.unheard", text, node=name)
 

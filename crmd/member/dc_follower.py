@@ -44,7 +44,6 @@ from lrmd.messages import OrderStamp, ResourceTable
 
 OFFER_TIMER = Timer(TimerOwner.MEMBER, "offer")
 SILENCE_TIMER = Timer(TimerOwner.MEMBER, "silence")
-_SILENT_BEATS = 4
 _RECORDED = tuple(state.value for state in RECORDED)
 
 CLOCKS_APART_S = 5
@@ -81,7 +80,7 @@ class Follower:
         connections: Connections,
         cib: CibView,
         beat_ms: int,
-        timeout_factor: Callable[[], int] = lambda: 1,
+        silence_ms: Callable[[], int],
     ) -> None:
         self._me = me
         self._incarnation = incarnation
@@ -90,7 +89,7 @@ class Follower:
         self._cib = cib
         self._outbox = outbox
         self._beat_ms = beat_ms
-        self._timeout_factor = timeout_factor
+        self._silence_ms = silence_ms
         self._accepted_dc = AcceptedDc()
         self._dc_incarnation = 0
         self._dc_tells_first = False
@@ -328,14 +327,10 @@ class Follower:
 
     # DC liveness
 
-    @property
-    def _silence_ms(self) -> int:
-        return _SILENT_BEATS * self._beat_ms * self._timeout_factor()
-
     def restart_silence_timer(self, now: Milliseconds) -> None:
         """Restart the timer that detects when the DC has stopped sending messages."""
         if self.term.dc and self.term.dc != self._me:
-            self._outbox.timer(SILENCE_TIMER, now + self._silence_ms)
+            self._outbox.timer(SILENCE_TIMER, now + self._silence_ms())
 
     def record_activity(self, sender: str, now: Milliseconds) -> None:
         """Record that the DC is alive, if `sender` is the DC.
@@ -350,7 +345,7 @@ class Follower:
 
         Call this when `SILENCE_TIMER` expires. If a message did arrive, restart the timer and return False.
         """
-        if now >= self._dc_heard_at + self._silence_ms // 2:
+        if now >= self._dc_heard_at + self._silence_ms() - self._beat_ms:
             return True
         self.restart_silence_timer(self._dc_heard_at)
         return False

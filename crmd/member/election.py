@@ -155,7 +155,7 @@ class Election:
         return self._count.overdue if self._count is not None else ()
 
     def timeout_factor(self) -> int:
-        """Return the multiplier for the timeouts after which this node gives up on a voter, a collector or the DC.
+        """Return the multiplier for the timeouts after which this node gives up on a voter, a collector or the winner.
 
         It grows with the cluster's size, and doubles with each consecutive round that ended before the join was
         complete. With fixed timeouts, an overloaded cluster would abandon every round and add to its own load.

@@ -596,6 +596,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
 
     def status(self) -> Status:
         """Return the daemon's current status."""
+        self._notice_pause()  # a controller that was paused too relies on the reported view
         now = boot_clock()
         status = self._layer.status(os.getpid(), tuple(self._links_status(now)), now)
         is_encrypted = all(key.method == "aes256-gcm" for key in self._keys.keys.keys.values())

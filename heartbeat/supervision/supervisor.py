@@ -502,6 +502,7 @@ class Supervisor:
             text = f"crmd has not responded for {HANG_MS} ms; killing and restarting it"
             effects.append(_note("error", "process.hangs", text, self._crmd))
             effects.append(KillProcess(self._crmd.name, self._crmd.pid))
+            self._controller_down(now, effects)  # a process that is blocked on a disk does not exit
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING and self._crmd.state is ChildState.ATTACHED:
             # crmd has its own timeout (shutdown-escalation) and knows which resources to leave running. If it hangs, it
             # is killed.

@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from heartbeat import systemd_unit
-from heartbeat.preflight_checks import running_status
+from heartbeat.status_query import running_status
 from heartbeat.systemd_unit import SYSTEMD
 from host.install import (
     cib_schemas,

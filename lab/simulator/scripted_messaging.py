@@ -94,6 +94,10 @@ class ScriptedMessaging(SimulatedSupervisor):
         for sender, message in held:
             self.deliver(sender, message)
 
+    def view_number(self) -> int:
+        """Return the number of the current view, or 0."""
+        return 0 if self.view is None else self.view.number
+
     def lose_view(self) -> None:
         """Drop the current view and begin a new incarnation."""
         self.view = None

@@ -60,6 +60,10 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
         if not self.machine.watchdog.promised:
             self.later(self.world.delay(*self.machine.cluster.tempo.boot), self._begin)
 
+    def view_number(self) -> int:
+        """Return the number of the current view, or 0."""
+        return 0 if self.core.view is None else self.core.view.number
+
     def _begin(self) -> None:
         armed = self.machine.cluster.scenario.has_watchdog(self.machine.name)
         watchdog_ms = self.machine.cluster.scenario.watchdog_ms if armed else 0

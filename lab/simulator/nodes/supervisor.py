@@ -48,6 +48,10 @@ class SimulatedSupervisor(SimulatedProcess):
         """Start the daemon."""
         raise NotImplementedError
 
+    def view_number(self) -> int:
+        """Return the number of the view that a status query would report, or 0."""
+        return 0
+
     def start_child(self, kind: str) -> None:
         """Start lrmd or crmd as soon as no previous instance holds its lock."""
         child = self.machine.spawn(kind)

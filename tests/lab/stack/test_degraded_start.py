@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from heartbeat.preflight_checks import running_status
+from heartbeat.status_query import running_status
 from lab.namespaces import corosync, systemd_node
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.link_faults import (

@@ -487,3 +487,12 @@ def test_fail_fast_panics_only_between_start_and_shutdown(process: ProcessName) 
     starting.run(process)
     stopping.give(StopNodeAsked("test"))
     assert starting.die(process) == stopping.die(process) == [StartProcess(process)]
+
+
+def test_a_hung_crmd_that_survives_the_kill_is_reported_as_gone() -> None:
+    node = running()
+    node.give(ControllerTold(StillHere(fencing=True)))
+    node.wait(HANG_MS)
+    assert node.core.controller == "restarting"
+    node.wait(5000)
+    assert node.core.controller == "gone"

@@ -96,7 +96,7 @@ class Node:
             start_of = Operation(name, AgentName("ocf", "pacekeeper", "Dummy"), "start", 0, 1000, {})
             done = Finished(0, number, start_of, None, 0, OperationStatus.DONE, "", "", 1, 1, 1, 0)
             self.executor.active.finished(done)
-        member = Follower(self.outbox, "n2", 1, self.executor, no_connections(), view_of_cib, 1000)
+        member = Follower(self.outbox, "n2", 1, self.executor, no_connections(), view_of_cib, 1000, lambda: 4000)
         assert member.judge_offer("n1", Offer(TERM, 1, NO_TERM)) is OfferVerdict.ACCEPT
         member.serve_oneself(quorate=True)
         settings = ControllerSettings("n2", 1, "u")

@@ -181,7 +181,7 @@ def test_a_controller_whose_messaging_layer_died_leaves_as_soon_as_everything_is
 def test_paused_dc_is_replaced_and_its_later_requests_are_rejected() -> None:
     cluster = three(stonith=True)
     cluster.stall_controller("n1")
-    cluster.run(5000)
+    cluster.run(22_000)
     assert [m.name for m in cluster.live() if m.controller and m.controller.is_dc() and not m.controller.stalled] == [
         "n2"
     ]
@@ -364,5 +364,5 @@ def test_controller_unresponsive_beyond_deadtime_is_fenced():
     cluster = patient_three()
     dc = cluster.acting_dc()
     cluster.stall_controller(dc)
-    cluster.run(45_000)
+    cluster.run(105_000)
     assert [name for _, name in cluster.fence_log] == [dc]

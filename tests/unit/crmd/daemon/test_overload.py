@@ -2,13 +2,15 @@
 
 from unittest.mock import patch
 
+import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
 from crmd.dc.coordinator import BEAT_TIMER, PENDING_TIMER
+from crmd.events import Paused
 from crmd.recorded.node_ids import NodeNumbers
 from ipc.timers import TimerFired
-from tests.unit.crmd.stack import cib, two
+from tests.unit.crmd.stack import cib, everything_runs_once, three, two
 from tests.unit.crmd.transitions.test_pending_operations import starting, under_way
 
 
@@ -46,3 +48,40 @@ def test_a_node_id_is_searched_for_only_when_the_node_list_changes():
 
     renamed = text.replace('uname="n99"', 'uname="other"').replace('uname="n5"', 'uname="n99"')
     assert numbers.id_of(Document.from_bytes(renamed.encode()), "n99") == "n5"
+
+
+def assert_undisturbed(cluster, terms=1):
+    cluster.run(60_000)
+    assert len(cluster.told("dc.elected")) == terms
+    assert cluster.fence_log == []
+    assert [cluster.started(resource) for resource in "abc"] == [1, 1, 1]
+    everything_runs_once(cluster)
+
+
+@pytest.mark.parametrize("make", [two, three])
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_a_busy_controller_causes_no_election(make, node):
+    cluster = make(stonith=True)
+    for busy_ms in (1500, 6000, 18_000):
+        cluster.stall_controller(node)
+        cluster.run(busy_ms)
+        cluster.resume_controller(node)
+        cluster.run(100)
+    assert_undisturbed(cluster)
+
+
+def test_a_member_that_joins_slowly_is_not_fenced():
+    cluster = three(stonith=True)
+    cluster.stall_controller("n3")
+    cluster.give("n1", Paused(1500))
+    cluster.run(18_000)
+    cluster.resume_controller("n3")
+    assert_undisturbed(cluster, terms=2)
+
+
+@pytest.mark.parametrize("pause", [Paused(1500, view=0), Paused(1500, view=2), Paused(21_000, view=1)])
+def test_a_stalled_dc_resigns_if_the_members_may_have_continued_without_it(pause):
+    cluster = three(stonith=True)
+    dc = cluster.controller(cluster.acting_dc())
+    dc.handle(pause, cluster.now)
+    assert not dc.is_dc

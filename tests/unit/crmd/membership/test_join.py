@@ -306,7 +306,9 @@ def test_acknowledgement_requires_a_reply_to_the_latest_offer() -> None:
     """A new controller is offered twice; the first answer's acknowledgement must not end the join, because the second
     answer begins it anew at the DC, which then waits for a confirmation that nobody would send."""
     outbox = Outbox()
-    member = Follower(outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), no_connections(), CibView(Nothing()), 1000)
+    member = Follower(
+        outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), no_connections(), CibView(Nothing()), 1000, lambda: 4000
+    )
     offer = Offer(TERM, 1, NO_TERM)
     for _ in range(2):
         member.judge_offer("n1", offer)

@@ -15,7 +15,7 @@ def eight():
 def test_hung_dc_that_collected_votes_gets_exactly_one_successor():
     cluster = eight()
     cluster.stall_controller("n1")
-    cluster.run(7000)
+    cluster.run(24_000)
 
     assert [note.split(": ")[0] for note in cluster.told("dc.elected")] == ["n1", "n2"]
 

@@ -170,7 +170,7 @@ def test_request_unseen_by_a_stalled_member_is_not_pending_in_the_next_term() ->
     resource = next(name for name in "abc" if cluster.where(name) == ["n2"] and name != "b")
     cluster.stall_controller("n2")
     cluster.ask("n1", UpdateAttribute(1, "n2", "standby", "on", "forever"))
-    cluster.run(2500)
+    cluster.run(22_000)
     assert under_way(cluster, resource) == [("n2", "stop")]
     cluster.ask("n1", UpdateAttribute(2, "n2", "standby", "off", "forever"))
     cluster.resume_controller("n2")
