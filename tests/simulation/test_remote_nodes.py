@@ -293,6 +293,7 @@ def test_members_that_once_failed_to_connect_take_over_from_a_lost_owner(fencing
     stage.run(20_000)
 
     assert (stage.where("db"), stage.started("db"), "r1" in fenced(stage)) == (["r1"], 1, False)
+    assert not any("r1" in each for each in stage.told("fence.asked"))
 
 
 def test_an_owner_without_quorum_gives_the_majority_time_to_take_over():

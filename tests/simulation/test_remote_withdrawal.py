@@ -46,13 +46,13 @@ def test_a_switch_outage_causes_no_fencing_request(layout):
     assert not any("Fencing of r1" in line for line in case.trace)
 
 
-@pytest.mark.parametrize("seconds", [8.4, 15.4, 60, 150])
+@pytest.mark.parametrize("seconds", [8.4, 11.4, 60, 150])
 def test_an_outage_of_the_node_and_its_bmc_causes_no_reset(seconds):
     case = OutageCase(OutageSetup.parse("remote", "fast"))
     lab = case.cluster
     lab.network.cut_for(lab.power.paths(*lab.all_machines), int(seconds * 1000))
     case.begin("link")
-    case.run_to(int(seconds * 1000))
+    case.run_to(int(seconds * 1000) + 1000)  # The BMC returns first.
     case.finish()
 
     assert outcome(case) == (0, 0)

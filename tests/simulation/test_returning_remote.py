@@ -38,6 +38,21 @@ def test_a_start_waits_until_all_members_know_that_the_node_is_back():
     stage.run_until(lambda: stage.where("app") == ["r1"])
 
 
+def test_a_start_waits_until_all_members_know_of_a_new_generation():
+    stage = cluster()
+    stage.power_cut("r1")
+    stage.cut_messages = lambda _sender, to: to == "c"
+    joins = len(stage.told("remote.joined"))
+    stage.boot("r1")
+    stage.run_until(lambda: len(stage.told("remote.joined")) > joins)
+    stage.run(900)
+    assert stage.where("db") == []
+
+    stage.cut_messages = lambda *_: False
+    stage.install("a", "b", "c")
+    stage.run_until(lambda: stage.where("db") == ["r1"])
+
+
 def test_a_frozen_minority_moves_nothing_to_a_remote_node():
     stage = with_r1_released()
     reconnect_behind_partition(stage)

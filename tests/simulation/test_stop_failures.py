@@ -65,3 +65,4 @@ def test_a_member_that_failed_to_connect_earlier_takes_over_from_a_fenced_owner(
     stage.run(12_000)
 
     assert (fenced(stage), stage.remotes["r1"].owner) == (["b"], "c")
+    assert not any("r1" in each for each in stage.told("fence.asked"))

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from lab.namespaces import bmcs
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.remote_nodes import add_machine
@@ -131,6 +132,40 @@ def test_service_survives_link_member_and_executor_failures_until_its_node_is_lo
     site.placed(web=("node1", "node3"))
     assert site.fenced() == ["node2", "db7"]
     assert [line for line in site.story() if "node2" not in line][:2] == ["db7 start", "db7 power-off"]
+
+
+@pytest.mark.long(seconds=40, watches=CORES)
+@pytest.mark.both_engines(seconds=50)
+def test_outages_that_hide_the_bmc_do_not_reset_the_remote_node(make_site):
+    if bmcs.missing() or not shutil.which("fence_ipmilan", path="/usr/sbin"):
+        pytest.skip("needs Debian's fence-agents and openipmi")
+    site = make_site(3)
+    lab = site.lab
+
+    def logged(text):
+        return sum(lab[name].file("/var/log/ha-log").read_text().count(text) for name in site.members)
+
+    with bmcs.simulated_bmcs(lab, ["db7"]) as devices:
+        bmc = devices["db7"]
+        site.configure(
+            f"primitive bmc stonith:fence_ipmilan ip={bmc.address} {bmcs.LOGIN} pcmk_host_list=db7\n"
+            "fencing_topology db7: bmc\nlocation web-there web inf: db7\n"
+        )
+        site.placed(bmc=tuple(site.members))
+
+        site.machine.node.unplug()
+        lab.device_host.unplug()
+        lab.wait_for("fencing is requested", lambda: logged("Fencing of db7 requested"), WAIT_S)
+        lab.device_host.plug()
+        site.machine.node.plug()
+        lab.wait_for("fencing is withdrawn", lambda: logged("Fencing of db7 was cancelled"), WAIT_S)
+        site.here("crm_resource --wait")
+
+        with lab.switch_outage():
+            lab.wait_for("the connection has failed again", lambda: logged("[remote.lost") > 1, WAIT_S)
+        lab.wait_for("db7 has answered again", lambda: logged("[remote.answered") > 1, WAIT_S)
+        site.placed(web="db7", db7="node3", bmc=tuple(site.members))
+        assert (site.story(), bmc.commands) == (["db7 start"], [])
 
 
 @pytest.mark.long(seconds=20, watches=CORES)
