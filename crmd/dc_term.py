@@ -265,6 +265,9 @@ class DcTerm:
             # DLM cannot merge two partitions, so it needs the fencing even if the node returns.
             asked = replace(asked, why=unheard(target, told) or effect.why, for_loss=not uses_dlm(cib.document))
             race = race_against(target, self._me, self._membership, cib, now)
+            if race is None and self._membership.quorum.expected == 2:
+                # The tiebreaker's vote may have arrived just as the network returned.
+                asked = replace(asked, grace_ms=self._membership.rejoin_ms)
         elif effect.action != "on" and dc.remotes.may_withdraw_fencing(target):
             asked = replace(asked, for_loss=True, grace_ms=REMOTE_RETURN_MS)
         self._member.local_fencer.request(asked, target, effect.action, effect.timeout_ms, effect.delay_ms, now, race)

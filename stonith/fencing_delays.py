@@ -75,7 +75,8 @@ class FencingDelays:
     def _turn(self, job: FencingJob, way: list[Device], drawn_ms: int) -> Turn:
         if job.race is None:
             configured_ms = job.delay_ms + drawn_ms + sum(each.agent_delay_ms for each in way)
-            return Turn(True, max(configured_ms, job.grace_ms), configured_ms)
+            grace_ms = 0 if all(each.is_sbd for each in way) else job.grace_ms
+            return Turn(True, max(configured_ms, grace_ms), configured_ms)
         return turn_in_race(job.race, self._registry.configuration, self._node, job.target, way, drawn_ms, job.delay_ms)
 
     def timer_fired(self, job: FencingJob, attempt: FencingAttempt, now: Milliseconds) -> bool:

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.simulation
         ("pair", "stall", 8.25, []),
         ("pair", "bmcs-only", 8, ["n1"]),
         ("pair-delay", "split", 20, ["n2"]),
+        ("arbiter@corosync", "switch", 9, []),
         ("three", "staggered", 6, []),
     ],
 )
