@@ -143,6 +143,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._flush_until = 0
         """The time until which a leaving DC waits for the acknowledgement of its last messages."""
         self._was_dc = False
+        self._was_member = False
         self._noted: set[Member | str] = set()
         self._strangers = IncompatiblePeers()
         self._admission.quiet_ms, self._admission.deadtime_ms = timing.quiet_ms, timing.deadtime_ms
@@ -346,13 +347,14 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         me = self._me
         self._announcer = Announcer(me, self._timing)
         self._noted.clear()
+        self._was_member = self._was_member or self._membership.installed > 0
         self._detector = Detector(self._timing.deadtime_ms, self._timing.warntime_ms)
         self._membership = Membership(me, self._timing, self._promises, self._detector, self._voted_before)
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         effects += self._quorum_state.start_incarnation(me, self._detector, now, has_moved=self._identity.has_moved)
         effects += self._run_session(LifeChanged(me), now)  # closes the previous incarnation's connections
         self._session = Session(me, self._message_max, self._fragments_understood)
-        began = self._membership.begin(self._quorum_state.nodes, self._is_ready, now)
+        began = self._membership.begin(self._quorum_state.nodes, self._is_ready, now, was_member=self._was_member)
         return [*effects, *self._membership_effects(began, now)]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[Effect]:
@@ -365,7 +367,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if self._promise.broken_by(duration_ms):
             return self._reset(f"{reason}, and so was its watchdog")
         note = Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
-        return self._end_incarnation(reason, now, note)
+        down = self._departed.known_down(self.view)
+        effects = self._end_incarnation(reason, now, note)
+        if len(self._voters) == 2 and duration_ms + self._timing.deadtime_ms < self._timing.initdead_ms:
+            self._departed.restore(down)  # A peer that has booted meanwhile is still waiting for initdead.
+        return effects
 
     def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[Effect]:
         return self._end_incarnation(reason, now, Note("warning", event, f"{reason}; rejoining the cluster"))

@@ -40,6 +40,11 @@ class Timing(msgspec.Struct, frozen=True):
         return max(3 * self.keepalive_ms, min(5 * self.keepalive_ms, self.deadtime_ms)) // 2
 
     @property
+    def resume_ms(self) -> int:
+        """How long a paused member waits for absent nodes. It would stop its resources after deadtime."""
+        return min(self.initdead_ms, (self.deadtime_ms + self.keepalive_ms) // 2)
+
+    @property
     def resend_ms(self) -> int:
         """The interval at which a node that has proposed a new membership resends the proposal to members that have not
         replied.

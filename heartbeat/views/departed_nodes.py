@@ -59,6 +59,10 @@ class Departed:
         """
         self._down.clear()
 
+    def restore(self, down: tuple[str, ...]) -> None:
+        """Undo `forget` for nodes that cannot have gained quorum since."""
+        self._down.update({name: self._incarnations.get(name, 0) for name in down})
+
     def known_down(self, view: View | None) -> tuple[str, ...]:
         """Return the sorted names of the non-members that are known to be down.
 

@@ -152,14 +152,18 @@ class Membership:
 
     # events
 
-    def begin(self, expected: tuple[str, ...], ready: bool, now: Milliseconds) -> list[MembershipEffect]:
+    def begin(
+        self, expected: tuple[str, ...], ready: bool, now: Milliseconds, *, was_member: bool = False
+    ) -> list[MembershipEffect]:
         """Start the membership protocol.
 
-        The first membership forms when all expected nodes are present, or when `initdead` expires.
+        The first membership forms when all expected nodes are present, or when `initdead` expires. A node that
+        `was_member` until a pause waits only for the peers that are running.
         """
         self._expected = expected
         self._ready = ready
-        return [SetTimer(INITDEAD_TIMER, Milliseconds(now + self._timing.initdead_ms)), *self._evaluate(now)]
+        wait_ms = self._timing.resume_ms if was_member else self._timing.initdead_ms
+        return [SetTimer(INITDEAD_TIMER, Milliseconds(now + wait_ms)), *self._evaluate(now)]
 
     def retime(self, timing: Timing) -> None:
         """Use new timeouts for future membership votes and timers."""

@@ -45,6 +45,31 @@ def test_a_node_that_resumes_while_its_bmc_acts_is_reset_once(layout):
     assert (case.failures, case.cluster.machines["n2"].boots, trace.count("fence.asked")) == ({}, 2, 1), trace
 
 
+def stalled_with_a_node_down(layout, stall_ms):
+    case = OutageCase(OutageSetup.parse(layout, "patient"))
+    world = case.cluster.world
+    broken, *survivors = case.cluster.machines.values()
+    case.cluster.boot_later = lambda *_: None
+    broken.power_off("broken")
+    world.run(world.now + 200_000)
+    for machine in survivors:
+        machine.pause()
+    world.run(world.now + stall_ms)
+    for machine in survivors:
+        machine.resume()
+    world.run(world.now + 40_000)
+    return "stop of app" in "\n".join(case.trace), all(each.controller_state().quorate for each in survivors)
+
+
+@pytest.mark.parametrize("layout", ["pair", "three", "pair@corosync", "three@corosync"])
+def test_survivors_keep_their_service_through_a_stall_while_a_node_is_down(layout):
+    assert stalled_with_a_node_down(layout, 15_000) == (False, True)
+
+
+def test_survivors_lose_quorum_if_the_peer_could_have_started_alone_during_the_stall():
+    assert stalled_with_a_node_down("pair", 150_000) == (True, False)
+
+
 def split(cluster):
     for name in cluster.names:
         cluster.install(name, lost=tuple(each for each in cluster.names if each != name))

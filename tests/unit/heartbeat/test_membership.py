@@ -320,7 +320,7 @@ def test_a_paused_node_of_two_does_not_come_back_with_the_quorum_that_it_had() -
     cluster.cut("a", "b")
     cluster.wake("b")
     cluster.run(SETTINGS.initdead_ms - 200)
-    assert cluster.hosts["b"].quorum is None
+    assert not cluster.hosts["b"].quorum.quorate
     cluster.run(400)
     quorum = cluster.hosts["b"].quorum
     assert quorum is not None
