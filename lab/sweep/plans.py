@@ -144,6 +144,14 @@ _FINDINGS = (
     # Commands concern a service that still runs on a deleted node.
     "primitive idle erase-node restart",
     "primitive idle erase-node relocate",
+    # One node's agent reaches the BMC on a retry, just as the other node's race delay ends.
+    "pair fast switch 7",
+    "pair@corosync fast bmcs-late 8",
+    "pair patient bmcs-only 25",
+    # A device's delay equals the race delay.
+    "pair-delay patient split 25",
+    # Only TCP is blocked, also after the node's reboot.
+    "three fast tcp-passive 33",
 )
 _OUTAGES = [(OutageSetup(*words), fault) for words in product(LAYOUTS, ("", "corosync"), TIMEOUTS) for fault in OUTAGES]
 _MAIN_FAULT = {"three": "staggered", "arbiter": "link", "sbd": "storage-all", "remote": "link"}
@@ -152,6 +160,7 @@ _STRIDE = 31
 _QUARTER_SECONDS = tuple(quarters / 4 for quarters in range(1, 161))
 _LONG_SECONDS = (60, 90, 200, 1000)
 """The longest durations exceed `fencing-timeout`, `initdead` and `fencing-max-attempts` failed attempts."""
+_SAMPLED_DURATIONS = 30
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 
 
@@ -217,13 +226,14 @@ def findings() -> list[Sequence]:
 
 
 def sample() -> list[Sequence]:
-    """Return the findings, a move for each setup, and a fixed selection from the three large plans."""
+    """Return the findings, a move for each setup, and a fixed selection from the four large plans."""
     return [
         *findings(),
         *(Sequence(setup, ("move",)) for setup in (*_IDLE, *_SLOW)),
         *sorted(pairs(), key=shuffled)[:_SAMPLED_PAIRS],
         *sorted(suspended(), key=shuffled)[:_SAMPLED_SUSPENDED],
         *sorted(verdicts(), key=shuffled)[:_SAMPLED_VERDICTS],
+        *sorted(durations(), key=shuffled)[:_SAMPLED_DURATIONS],
     ]
 
 

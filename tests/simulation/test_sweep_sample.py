@@ -13,7 +13,7 @@ pytestmark = pytest.mark.simulation
 
 
 @pytest.mark.timeout(0)
-@pytest.mark.parametrize("plan", ["verdicts", "suspended", "pairs"] if BULK else ["sample"])
+@pytest.mark.parametrize("plan", ["durations", "verdicts", "suspended", "pairs"] if BULK else ["sample"])
 def test_plan_passes(plan):
     record = BULK and record_file(f"sweep-{plan}")
     run = sweep(plan, *(("--jobs", JOBS, "--record", record) if record else ()))
