@@ -24,7 +24,9 @@ def read_multipath_timeouts(node: str, disks: Sequence[str]) -> dict[str, int]:
     longest: dict[str, int] = {}
     for name, value in _SETTING.findall(run_on([node], _CONFIGURATION, _TIMEOUT_S)[0].out):
         longest[name] = max(int(value), longest.get(name, 0))
-    timeouts = {name: longest[name] for name in ("max_polling_interval", "fast_io_fail_tmo") if name in longest}
+    timeouts: dict[str, int] = {
+        name: longest[name] for name in ("max_polling_interval", "fast_io_fail_tmo") if name in longest
+    }
     if queueing_s := longest.get("no_path_retry", 0) * longest.get("polling_interval", 0):
         timeouts["no_path_retry * polling_interval"] = queueing_s
     return timeouts
