@@ -16,6 +16,7 @@ from typing import NamedTuple
 from bench import patroni_cluster
 from bench.patroni_cluster import DEFAULTS, SHORTEST, Patroni, Timeouts
 from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, ratio, table
+from heartbeat.config.initial_timeouts import PATIENT
 from lab.namespaces.lab import Lab, boottime
 from lab.namespaces.node import LabError
 from lab.postgresql.clients import SYNCHRONOUS
@@ -89,7 +90,10 @@ def _options() -> argparse.Namespace:
 
 @contextmanager
 def _pacekeeper(fence_s: float) -> Iterator[Product]:
-    with cluster(len(NODES), start_delay_s=BOOT_S) as lab, closing(Database(lab, PAUSE_S)) as database:
+    with (
+        cluster(len(NODES), start_delay_s=BOOT_S, timeouts=PATIENT) as lab,
+        closing(Database(lab, PAUSE_S)) as database,
+    ):
         lab.fencing_delay_s = fence_s
         database.create()
         yield database

@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from crmd.client import Client, ClientError
+from heartbeat.config.initial_timeouts import FAST, InitialTimeouts
 from heartbeat.messages import Engine
 from host.joining import initial_config
 from host.joining.messages import Interface
@@ -39,13 +40,15 @@ def missing() -> str:
 
 
 @contextmanager
-def cluster(count: int, engine: Engine | None = None, *, start_delay_s: float = 0.0) -> Iterator[Lab]:
-    """Yield a running cluster with a fence device and the timeouts of `crm cluster init`.
+def cluster(
+    count: int, engine: Engine | None = None, *, start_delay_s: float = 0.0, timeouts: InitialTimeouts = FAST
+) -> Iterator[Lab]:
+    """Yield a running cluster with a fence device and the given timeouts.
 
     The nodes have no systemd. Their cluster software starts `start_delay_s` after each reboot.
     """
     with Lab.create([f"node{number}" for number in range(1, count + 1)], engine=engine) as lab:
-        lab.write_cluster_files(_ha_cf(lab), KEYS)
+        lab.write_cluster_files(_ha_cf(lab, timeouts), KEYS)
         lab.boot()
         lab.start()
         for node in lab.nodes.values():
@@ -56,9 +59,9 @@ def cluster(count: int, engine: Engine | None = None, *, start_delay_s: float = 
         yield lab
 
 
-def _ha_cf(lab: Lab) -> str:
+def _ha_cf(lab: Lab, timeouts: InitialTimeouts) -> str:
     first, *others = lab.nodes.values()
-    text = initial_config.ha_cf(first.name, [Interface(INTERFACE, first.address, PREFIX, mtu=1500)])
+    text = initial_config.ha_cf(first.name, [Interface(INTERFACE, first.address, PREFIX, mtu=1500)], timeouts=timeouts)
     text += "".join(f"ucast {INTERFACE} {node.address}\nnode {node.name}\n" for node in others)
     return f"{text}logfile /var/log/ha-log\n"
 
