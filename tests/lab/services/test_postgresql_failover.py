@@ -1,6 +1,7 @@
 """Replicated PostgreSQL from the wizard keeps every acknowledged row, and regains its redundancy without a command."""
 
 import json
+import signal
 import time
 from contextlib import closing, contextmanager
 
@@ -9,7 +10,7 @@ import pytest
 from lab.namespaces.lab import boottime
 from lab.namespaces.systemd_node import SystemdNode
 from lab.postgresql.cluster import Database, cluster, missing
-from lab.postgresql.machines import Firewall, restore_snapshot, take_snapshot
+from lab.postgresql.machines import Firewall, restore_snapshot, send_signal, take_snapshot
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import join_line, machines
 
@@ -203,3 +204,13 @@ def test_blocked_commits_that_use_all_connections_do_not_prevent_a_rewind():
             start_client(lab, "node2", f"insert into rows values (-{number})")
         firewall.clear()
         assert database.wait_until_redundant() == "node2"
+
+
+@pytest.mark.long(seconds=120, watches=(*WATCHED, "pengine/status/retryable_failures.py"))
+def test_a_primary_that_keeps_crashing_fails_over_and_returns_as_a_standby():
+    with cluster(2) as lab, replicated_database(lab) as database:
+        for _ in range(6):  # On a slow machine, the fail count can expire between two crashes.
+            send_signal(lab["node1"], "postgres", signal.SIGKILL)
+            primary = database.wait_until_redundant()
+
+        assert (primary, fenced(lab)) == ("node2", [])
