@@ -36,6 +36,7 @@ SHELLS = {
         "crypto.key_wrapping", "daemon", "last_words", "lock_file", "network.interfaces", "network.link_manager",
         "network.link_reconciler", "network.link_sender", "network.links", "network.mtu_probes",
         "network.periodic_pings", "network.pings", "network.socket_buffer_sizes", "network.stack_mismatch_detection",
+        "network.tcp_port_check", "status_query",
         "network.tcp_streams", "preflight_checks", "realtime_scheduling", "supervision.child_processes", "systemd_unit",
         "tiebreak.arbiter_daemon", "tiebreak.arbiter_link", "environment_file", "corosync.network_wait",
         "network.name_lookup", "network.netlink", "node_name_checks", "identity.hardware",
