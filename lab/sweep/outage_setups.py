@@ -102,6 +102,7 @@ class OutageSetup:
             devices=SBD if self.kind == SBD else IPMI,
             third_party="arbiter" if self.kind == "arbiter" and not conf else "",
             remotes=(REMOTE,) if self.kind == "remote" else (),
+            wait_for_all=len(self.members) == 2 and self.kind != "arbiter",
             corosync=conf,
             is_known_safe=False,
         )
