@@ -138,8 +138,7 @@ class ControllerProcess(SimulatedProcess):
     def paused_for(self, duration_ms: int) -> None:
         """Notify the core of a long pause before any queued event, as the daemon does."""
         if duration_ms > self.machine.cluster.scenario.deadtime_ms:
-            messaging = self.machine.messaging
-            self.dispatch(Paused(duration_ms, 0 if messaging is None or messaging.stalled else messaging.view_number()))
+            self.dispatch(Paused(duration_ms, self.machine.view_number()))
 
     def last_seen(self, node: str) -> int:
         """Return the generation that a node last had in this controller's view, or 0 if it was never a member."""

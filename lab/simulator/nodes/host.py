@@ -122,5 +122,9 @@ class Host(ABC):
         """Notify the executor that a container has crashed."""
 
     @abstractmethod
+    def view_number(self) -> int:
+        """Return the number of the messaging layer's view, or 0 if it has none or does not answer."""
+
+    @abstractmethod
     def controller_state(self) -> ClusterState | None:
         """Return the cluster state that the controller last published, if any."""

@@ -241,6 +241,9 @@ class SimulatedMachine(SupervisorHost):
         self._connections.append(connection)
         return connection
 
+    def view_number(self) -> int:
+        return 0 if self.messaging is None or self.messaging.stalled else self.messaging.view_number()
+
     def controller_state(self) -> ClusterState | None:
         """Return the cluster state that the controller last published, if any."""
         return self.controller.state if self.controller is not None else None
