@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
@@ -123,7 +124,7 @@ def about_failures(status: ClusterStatus, idle: list[StoppedResources]) -> Itera
 def _crash_loop_advice(resource: str) -> Remedy:
     """Return the advice for a resource that is restarted on one node indefinitely."""
     setting = f"{MIGRATION_THRESHOLD} {RECOVERY_POLICY[MIGRATION_THRESHOLD]}"
-    failover = f"Make it fail over with 'crm resource meta {base_name(resource)} set {setting}'"
+    failover = f"Make it fail over with 'crm resource meta {shlex.quote(base_name(resource))} set {setting}'"
     return advise(f"{failover}, or show the error output", "crm resource failures", resource)
 
 
