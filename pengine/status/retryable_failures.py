@@ -14,7 +14,7 @@ from cib.values.attribute_names import (
     granted_retry_name,
     start_retries_name,
 )
-from cib.values.scalars import interval_ms_or, score_or
+from cib.values.scalars import INFINITY, interval_ms_or, score_or
 from pengine.constants import DEMOTE, IGNORE, PRIMITIVE, RESTART, RESTART_CONTAINER, STOPPED
 from pengine.document.cluster_state import HistoryEntry
 from pengine.status.failcounts import raw_failcount, reaches_threshold
@@ -25,6 +25,9 @@ from pengine.working_set.operation_settings import find_operation, on_fail, oper
 BACKOFF_MAX_S = 300
 """The delay stops doubling at this value."""
 _CLOCK_SKEW_S = 60
+_FAILOVER_AFTER_S = 30
+_FAILOVER_RETRIES_MAX = 3
+"""The rest of a service does not move to a node that has been retried more often, so the moves end."""
 _BANNING_CODES = (RC_INVALID, RC_NO_RIGHTS, RC_NOT_INSTALLED, RC_NOT_CONFIGURED)
 
 
@@ -97,7 +100,7 @@ def _failure_on(cluster: Cluster, resource: Resource, node: Node) -> RetryableFa
     # A failure in the future means that the clock was set back, which is common soon after a boot.
     due = cluster.now if failed_at > cluster.now + _CLOCK_SKEW_S else failed_at + _delay_s(resource, node)
     is_granted = START_RETRY_DELAY not in resource.meta
-    return RetryableFailure(resource, node, due, is_fatal, is_granted, _is_outdated(cluster, resource, failed_at))
+    return RetryableFailure(resource, node, due, is_fatal, is_granted, _is_outdated(cluster, resource, node, failed_at))
 
 
 def _is_last_failure(entry: HistoryEntry) -> bool:
@@ -119,11 +122,22 @@ def _is_recoverable(cluster: Cluster, resource: Resource, node: Node, task: str,
     return task != "stop" and policy in (IGNORE, DEMOTE, RESTART, RESTART_CONTAINER)
 
 
-def _is_outdated(cluster: Cluster, resource: Resource, failed_at: int) -> bool:
-    """Return whether the resource's newest failure is much later than `failed_at`, and is not that of a retry."""
-    node = max(cluster.nodes, key=lambda each: raw_failcount(resource, each).last)
-    was_retried = start_retries_name(recorded_name(resource)) in node.attributes
-    return not was_retried and raw_failcount(resource, node).last - failed_at >= STABLE_S
+def _is_outdated(cluster: Cluster, resource: Resource, node: Node, failed_at: int) -> bool:
+    """Return whether a failure on `node` is so much older than the newest one that the node deserves another failover.
+
+    Failed retries elsewhere count only if a `migration-threshold` shows that the resource is meant to move.
+    """
+    newest = max(cluster.nodes, key=lambda each: raw_failcount(resource, each).last)
+    age_s = raw_failcount(resource, newest).last - failed_at
+    if start_retries_name(recorded_name(resource)) not in newest.attributes:
+        return age_s >= STABLE_S
+    retries = _retries(resource, node)
+    may_move = 0 < resource.settings.threshold < INFINITY and retries <= _FAILOVER_RETRIES_MAX
+    return may_move and age_s >= _FAILOVER_AFTER_S << retries
+
+
+def _retries(resource: Resource, node: Node) -> int:
+    return max(0, score_or(node.attributes.get(start_retries_name(recorded_name(resource)))))
 
 
 def _first_delay_ms(resource: Resource) -> int:
@@ -132,5 +146,5 @@ def _first_delay_ms(resource: Resource) -> int:
 
 def _delay_s(resource: Resource, node: Node) -> int:
     first_s = max(1, _first_delay_ms(resource) // 1000)
-    retries = max(0, score_or(node.attributes.get(start_retries_name(recorded_name(resource)))))
+    retries = _retries(resource, node)
     return max(first_s, min(first_s << min(retries, BACKOFF_MAX_S.bit_length()), BACKOFF_MAX_S))

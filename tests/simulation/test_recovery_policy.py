@@ -49,9 +49,23 @@ def test_an_outdated_ban_does_not_prevent_the_next_failover_of_a_group():
     assert (cluster.where("a"), cluster.where("b")) == (["n1"], ["n1"])
 
 
-def test_a_member_that_crashes_everywhere_backs_off_and_leaves_its_group_alone():
+@pytest.mark.parametrize(
+    ("healthy", "away_s", "within_s"), [("n1", 10, 45), ("n2", 10, 45), ("n1", 60, 330), ("n2", 60, 330)]
+)
+def test_a_group_that_failed_everywhere_returns_on_the_node_that_was_repaired(healthy, away_s, within_s):
     cluster = Watched(f"{FENCED}; {NEW}; {GROUP}").up()
-    keep_crashing(cluster, 100)
+    fail(cluster, "start")
+    keep_crashing(cluster, away_s)
+    del cluster.results[healthy, "a", "start"]
+    cluster.run(within_s * 1000)
+
+    assert (cluster.where("a"), cluster.where("b")) == ([healthy], [healthy])
+
+
+def test_a_member_that_crashes_everywhere_backs_off_and_finally_leaves_its_group_alone():
+    cluster = Watched(f"{FENCED}; {NEW}; {GROUP}").up()
+    keep_crashing(cluster, 600)
+    assert len(cluster.times("stop b")) <= 8, "four failovers, each with a failback"
     since = cluster.now
     keep_crashing(cluster, 800)
     repair(cluster, 330)
