@@ -67,6 +67,7 @@ def set_up_pacemaker(site: Site, bmcs: Mapping[str, Bmc], *, token_ms: int = 0, 
 
 PRODUCTS: dict[str, Setup] = {
     "pacekeeper": set_up_pacekeeper,
+    "pacekeeper-fast": partial(set_up_pacekeeper, init_options="--fast-failover"),
     "pacekeeper-corosync": partial(set_up_pacekeeper, init_options="--engine corosync"),
     "pacemaker": set_up_pacemaker,
     "pacemaker-3s": partial(set_up_pacemaker, token_ms=3000),
