@@ -125,7 +125,10 @@ def test_health_reports_changed_bmc_password_and_its_advice_works(site: Site, bm
     site.wait_running("board")
     bmcs["node2"].stop()
     bmcs["node2"].start(password="other")
-    failed = r"^wrong  board is not running: its start failed on node1, node2: (.*), most recently .*: run '(crm .*)'$"
+    failed = (
+        r"^wrong  board is not running \(the next attempt .*\): its start failed on node1, node2: "
+        r"(.*), most recently .*: run '(crm .*)'$"
+    )
     told = tells(site, failed)
     assert told[1].startswith("Failed: Unable to obtain")
     assert told[1].endswith("(wrong user, password, address or plug?)")

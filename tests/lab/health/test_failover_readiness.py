@@ -58,7 +58,8 @@ primitive job ocf:pacekeeper:Dummy {MONITOR}
 primitive pinned ocf:pacekeeper:Dummy {MONITOR}
 location only-node1 pinned -inf: node2
 primitive state ocf:pacekeeper:Stateful op monitor interval=1h op monitor interval=61m role=Promoted
-clone states state meta promotable=true
+# A retry would clear the injected fail count of the stopped replica.
+clone states state meta promotable=true start-retry-delay=0
 """
 ROUNDS = (
     "agent program unit apache-syntax haproxy-syntax no-score secret",
