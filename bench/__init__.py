@@ -2,7 +2,7 @@
 
 Run one with `.venv/bin/python -m bench.NAME`:
 
-- `downtime`: the downtime after four kinds of event, with default settings and IPMI fencing, compared with Pacemaker 3
+- `downtime`: downtime and resets after failures, switch outages and stalls, compared with Pacemaker 3
 - `engines`: failover, startup, idle cost and write latency on both cluster stacks
 - `shortest`: virtual IP failover and false alarms with minimal timeouts, compared with keepalived
 - `sbd`: downtime with SBD fencing, compared with another version and with the drill's estimate
