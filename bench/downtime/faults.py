@@ -27,7 +27,8 @@ _STABLE_ANSWERS = 50
 """The number of consecutive successful requests that ends a measurement."""
 _REACTION_S = 7
 """The shortest observation after a temporary fault. Corosync can still expel a node within its consensus timeout."""
-_RECOVERY_LIMIT_S = 90
+_RECOVERY_LIMIT_S = 150
+"""Longer than the fencing delays that crmsh gives a pair."""
 _BOOT_ATTEMPTS = 4
 _UNFINISHED = "//nodes/node[@unclean='true' or @pending='true'] | //fence_event[@status='pending']"
 
