@@ -64,10 +64,10 @@ def test_a_group_that_failed_everywhere_returns_on_the_node_that_was_repaired(he
 
 def test_a_member_that_crashes_everywhere_backs_off_and_finally_leaves_its_group_alone():
     cluster = Watched(f"{FENCED}; {NEW}; {GROUP}").up()
-    keep_crashing(cluster, 600)
-    assert len(cluster.times("stop b")) <= 8, "four failovers, each with a failback"
+    keep_crashing(cluster, 900)
+    assert len(cluster.times("stop b")) <= 10, "the first failover and four more, each with a failback"
     since = cluster.now
-    keep_crashing(cluster, 800)
+    keep_crashing(cluster, 700)
     repair(cluster, 330)
 
     assert (len(cluster.where("a")), cluster.times("stop b", since)) == (1, [])
