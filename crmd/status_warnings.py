@@ -71,7 +71,7 @@ def cluster_notices(
     if quorum.quorate and not quorum.config_writes:
         add(
             "read-only",
-            "The configuration is read-only because this node has not seen the other nodes yet. Use --force "
+            "The configuration is read-only because an absent node may have a newer one. Use --force "
             "to change it anyway.",
         )
     return notices

@@ -73,6 +73,8 @@ class Race(msgspec.Struct, frozen=True):
     """Whether this node runs more resources than the target, or else has the lower name."""
     is_disputed: bool = False
     """Whether `runs_more` depends on recent operations that the target may not know of."""
+    is_late: bool = False
+    """Whether this node has been paused, so that the target's turn began earlier."""
 
 
 class FenceRequested(msgspec.Struct, frozen=True, tag=True):

@@ -69,7 +69,8 @@ def turn_in_race(
 
     `drawn_ms` is the first device's delay, including its random part. `priority_ms` is priority-fencing-delay if the
     target has the higher priority. Only this node knows that, so it waits behind the turn that the peer takes without
-    priorities. Otherwise the shorter device delay is first, and then the node that runs more resources.
+    priorities. So does a node that was paused. Otherwise the shorter device delay is first, and then the node that runs
+    more resources.
     """
     ours = _fencing_ways(fencing, target)
     theirs = _fencing_ways(fencing, me)
@@ -82,7 +83,7 @@ def turn_in_race(
     peer_ms = max((least for least, _ in peer_delays), default=0)
     own_ms = _delay_range_ms(way, target)[0]
     lead_ms = race_delay_ms(race.deadtime_ms)
-    if is_first and priority_ms:
+    if is_first and (priority_ms or race.is_late):
         is_first = False
         peer_ms = max([own_ms + lead_ms, *(most for _, most in peer_delays)])
     # The first node omits the random part, which could only bring the two turns together.

@@ -40,6 +40,7 @@ def race_against(target: str, me: str, membership: KnownMembership, cib: CibView
         rejoin_ms=membership.rejoin_ms if is_current else 0,
         runs_more=wins_with(sum(map(runs, own))),
         is_disputed=wins_with(fewest) != wins_with(fewest + len(own) - len(steady)),
+        is_late=membership.has_dropped_out,
     )
 
 

@@ -52,6 +52,8 @@ class KnownMembership:
         """When this node lost the quorum that it had."""
         self.rejoins_until = Milliseconds(0)
         """The time until which lost nodes are expected back, because the network has just returned."""
+        self.has_dropped_out = False
+        """Whether this node has lost its view since it last had a peer."""
         self.peers_share_race_rules = True
         """Whether all members had the capability `RACE_RULES` when this node last had a peer."""
 
@@ -152,6 +154,7 @@ class KnownMembership:
         self._update_exclusion_times(message, now)
         before, view = self.view, message.view
         self.view, self.quorum = view, message.quorum
+        self.has_dropped_out &= len(view.members) == 1
         if before is not None:
             stayed = {member.name for member in set(before.members) & set(view.members)}
             self.peers = {name: state for name, state in self.peers.items() if name in stayed}
@@ -170,6 +173,7 @@ class KnownMembership:
 
     def lost(self, now: Milliseconds) -> None:
         """Clear the view and quorum after this node has dropped out of the membership."""
+        self.has_dropped_out |= self.view is not None
         self.view = None
         self._set_quorum(NO_QUORUM, now)
         self._together_since = None

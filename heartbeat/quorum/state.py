@@ -97,6 +97,10 @@ class QuorumState:
         """
         self._core.start_incarnation()
 
+    def resume(self, wait_ms: int, partners: tuple[str, ...]) -> None:
+        """See `QuorumCore.resume`."""
+        self._core.resume(wait_ms, partners)
+
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
         """Compute quorum for a new cluster membership. `down` lists the nodes outside it that are known to be down."""
         self._view, self._members, self._down = view, frozenset(view.members), down
@@ -385,7 +389,7 @@ class QuorumState:
         if not self._core.may_become_alone(self.result):
             return []
         since = max(self._silent_since(), self._reached_since(now))
-        at = self._core.alone_at(Milliseconds(since))
+        at = self._core.alone_at(Milliseconds(since), fencing=self._fencing)
         return [SetTimer(ALONE_TIMER, at)] if at > now else []
 
 

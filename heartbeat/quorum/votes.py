@@ -43,6 +43,8 @@ class QuorumCore:
         """Whether this node has been allowed to run without its peer. This lasts until both share a view again."""
         self._left_behind = False
         """Whether a voter has excluded this incarnation, so that the rule for starting alone does not apply."""
+        self._resume_ms = 0
+        """Replaces initdead and `wait_for_all` after a brief pause, until both nodes share a view again."""
         self._complete = False
         self.has_moved = False
         """Whether this node's disk comes from another machine."""
@@ -79,6 +81,16 @@ class QuorumCore:
         self._view = None
         self._partners.clear()
         self._goes_on = self._left_behind = False
+        self._resume_ms = 0
+
+    def resume(self, wait_ms: int, partners: tuple[str, ...]) -> None:
+        """Let a node that had quorum before a brief pause continue once its peer has been silent for `wait_ms`.
+
+        This applies only with fencing. The peer cannot have taken over without fencing this node, and is itself fenced
+        before anything starts here. `partners` were down, and so cannot have changed the configuration.
+        """
+        self._resume_ms = wait_ms
+        self._partners.update(partners)
 
     def installed(self, view: View, still_heard: tuple[str, ...]) -> None:
         """Record a new cluster membership.
@@ -96,6 +108,7 @@ class QuorumCore:
         if self._has_majority(view):
             self._partners.update(self._other_voters(view))
             self._goes_on = self._left_behind = False
+            self._resume_ms = 0
 
     def met_complete(self) -> None:
         """Record that another member has already satisfied `wait_for_all`."""
@@ -171,19 +184,19 @@ class QuorumCore:
         if known.vote != "given":
             if not known.has_link:
                 return f"no cluster link is available on this node, so {other} may be running; {way_out}"
-            if self._waits_for_all:
+            if self._waits_for_all and not (self._resume_ms and known.fencing):
                 return _waits_for([other])
             if self._contested and not self._complete:
                 return f"{other} has probably fenced this node and is running the resources; {way_out}"
             if not known.starter_reaches:
                 return f"neither {other} nor any ping address is reachable, so this node may be isolated; {way_out}"
-        if now < self.alone_at(max(silent_since, known.reached_since)):
+        if now < self.alone_at(max(silent_since, known.reached_since), fencing=known.fencing):
             return f"{other} is unreachable; this node will continue alone when the initdead timeout expires"
         return ""
 
-    def alone_at(self, silent_since: Milliseconds) -> Milliseconds:
+    def alone_at(self, silent_since: Milliseconds, *, fencing: bool) -> Milliseconds:
         """Return the time at which one of two nodes may run resources without having seen its peer."""
-        return Milliseconds(silent_since + self._initdead_ms)
+        return Milliseconds(silent_since + (self._resume_ms if self._resume_ms and fencing else self._initdead_ms))
 
     def may_become_alone(self, result: Quorum) -> bool:
         """Return whether this node of a two-node cluster will gain quorum without its peer simply by waiting until

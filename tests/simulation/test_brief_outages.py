@@ -45,13 +45,13 @@ def test_a_node_that_resumes_while_its_bmc_acts_is_reset_once(layout):
     assert (case.failures, case.cluster.machines["n2"].boots, trace.count("fence.asked")) == ({}, 2, 1), trace
 
 
-def stalled_with_a_node_down(layout, stall_ms):
+def stalled_with_a_node_down(layout, stall_ms, after_ms=200_000):
     case = OutageCase(OutageSetup.parse(layout, "patient"))
     world = case.cluster.world
     broken, *survivors = case.cluster.machines.values()
     case.cluster.boot_later = lambda *_: None
     broken.power_off("broken")
-    world.run(world.now + 200_000)
+    world.run(world.now + after_ms)
     for machine in survivors:
         machine.pause()
     world.run(world.now + stall_ms)
@@ -62,12 +62,26 @@ def stalled_with_a_node_down(layout, stall_ms):
 
 
 @pytest.mark.parametrize("layout", ["pair", "three", "pair@corosync", "three@corosync"])
-def test_survivors_keep_their_service_through_a_stall_while_a_node_is_down(layout):
-    assert stalled_with_a_node_down(layout, 15_000) == (False, True)
+@pytest.mark.parametrize("after_ms", [0, 8000, 200_000])
+def test_survivors_keep_their_service_through_a_stall_while_a_node_is_down(layout, after_ms):
+    assert stalled_with_a_node_down(layout, 15_000, after_ms) == (False, True)
 
 
 def test_survivors_lose_quorum_if_the_peer_could_have_started_alone_during_the_stall():
     assert stalled_with_a_node_down("pair", 150_000) == (True, False)
+
+
+@pytest.mark.parametrize("stall_ms", [11_600, 12_000, 13_000])
+def test_a_node_that_stalls_during_a_partition_does_not_fire_with_its_peer(stall_ms):
+    case = OutageCase(OutageSetup.parse("pair", "patient"))
+    case.cluster.power.latency_ms = (2000, 2000)
+    case.begin("split")
+    case.cluster.machines["n2"].pause()
+    case.run_to(stall_ms)
+    case.cluster.machines["n2"].resume()
+    case.run_to(40_000)
+    case.finish()
+    assert case.failures == {}
 
 
 def split(cluster):

@@ -85,7 +85,7 @@ def test_a_node_of_two_that_starts_alone_runs_resources_after_initdead_and_write
     quorum = core("ab")
     quorum.installed(view(1, "a"), ())
     assert not quorum.result(silent_since=NEVER, now=Milliseconds(2999)).quorate
-    assert quorum.alone_at(NEVER) == 3000
+    assert quorum.alone_at(NEVER, fencing=True) == 3000
     assert quorum.result(silent_since=NEVER, now=Milliseconds(3000)) == Quorum(True, "alone", 1, 2, config_writes=False)
 
 
