@@ -16,8 +16,8 @@ FOR_LIBRARIES = {
     "delaybeforesend", "create_content", "ttimeoutlen", "dw", "xspace", "retry_timeout",
 }  # fmt: skip
 """Names that third-party libraries call or read."""
-FOR_OTHERS = {"INVALID", "padding"}
-"""Pacemaker's execution status codes are listed completely, and a probe's padding is never read."""
+FOR_OTHERS = {"INVALID", "padding", "joined_at"}
+"""Pacemaker's status codes are listed completely, padding is never read, and a remote join is compared as a whole."""
 
 
 def named_in_texts():
