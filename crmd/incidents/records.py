@@ -148,8 +148,14 @@ def _widened(outage: Outage, other: Incident) -> Outage:
     A node that saw only part of an incident may have missed that the service went down a second time.
     """
     started = (each for each in other.outages if each.service == outage.service and each.rising_at < each.back_at)
-    most = max((each.back_at - each.well_at for each in started if each.lost_with), default=0)
-    return replace(outage, back_at=max(outage.back_at, outage.well_at + most)) if outage.back_at else outage
+    longest = max(
+        (each for each in started if each.lost_with), key=lambda each: each.back_at - each.well_at, default=None
+    )
+    if longest is None or not outage.back_at:
+        return outage
+    most = longest.back_at - longest.well_at
+    back_at = max(outage.back_at, min(outage.well_at + most, longest.back_at))
+    return replace(outage, well_at=min(outage.well_at, back_at - most), back_at=back_at)
 
 
 def _proven(one: Incident) -> set[str]:

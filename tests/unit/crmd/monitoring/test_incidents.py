@@ -166,6 +166,14 @@ def test_merge_keeps_the_best_record_of_each_incident_despite_clock_skew():
     assert [each.seen_by for each in merged(accounts, 1_000_000)] == [["n2", "n1"], ["n1"]]
 
 
+def test_a_record_with_an_earlier_start_does_not_postpone_the_recovery():
+    host = seen("n1", 50_000, is_whole=False)
+    other = seen("n2", 50_000, most=30_000, is_whole=False)
+    other.outages[0].lost_with = "n1"
+    (incident,) = merged([host, other], 60_000)
+    assert (incident.outages[0].well_at, incident.outages[0].back_at) == (21_000, 51_000)
+
+
 def test_cause_is_not_taken_from_the_node_that_missed_heartbeats():
     deaf, witness = seen("n2", 10_000, most=2000), seen("n3", 10_000)
     deaf.steps[0] = step_of(10_000, NodeLost(0, "n1", 0).event)
