@@ -195,7 +195,8 @@ CLUSTER_OPTIONS = (
         "score",
         "10",
         "Limits the number of consecutive failed attempts to fence a node",
-        "At the limit, fencing is retried only when the cluster state changes or after cluster-recheck-interval.",
+        "At the limit, fencing is retried only when the cluster state changes or after cluster-recheck-interval. "
+        "If the option is not set, fencing is also retried every minute.",
         older=("stonith-max-attempts",),
     ),
     Setting(

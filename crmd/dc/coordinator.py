@@ -737,6 +737,8 @@ class Coordinator:
 
     def _set_recheck_timer(self, graph: Graph | None, now: Milliseconds) -> None:
         wait = self._cib.options().cluster_recheck_interval_ms
+        if self.execution.unfinished and (retry_ms := self.execution.fencings.retry_ms):
+            wait = min(wait or retry_ms, retry_ms)
         if graph is not None and graph.recheck_at is not None:
             until = graph.recheck_at * 1000 - (now + self._offset_ms)
             wait = min(wait, max(RECHECK_MIN_MS, until)) if wait else max(RECHECK_MIN_MS, until)

@@ -151,6 +151,16 @@ class FencingRequests:
         self._failures.pop(target, None)
         self._not_before.pop(target, None)
 
+    @property
+    def _keeps_trying(self) -> bool:
+        """Whether attempts continue beyond `fencing-max-attempts`, because the administrator has not set that limit."""
+        return self._cib.options().values.keys().isdisjoint(("fencing-max-attempts", "stonith-max-attempts"))
+
+    @property
+    def retry_ms(self) -> int:
+        """How soon after an unfinished transition the scheduler must run to retry a failed fencing, or 0."""
+        return FENCE_BACKOFF_MAX_MS if self._failures and self._keeps_trying else 0
+
     def is_in_progress(self, transition: int, action: Action) -> bool:
         """Return whether a fencer is working on this action, as opposed to the action waiting for a retry."""
         asked = ((entry.transition, entry.action_id) for entry in self._requests.values())
@@ -289,7 +299,7 @@ class FencingRequests:
         again = failures < self._cib.options().stonith_max_attempts
         following = (
             f"next attempt in {wait} ms"
-            if again
+            if again or self._keeps_trying
             else f"giving up after {failures} failures (stonith-max-attempts) until the cluster changes or "
             "cluster-recheck-interval expires. Only if you have verified that the node is powered off, "
             f"run: stonith_admin --confirm={entry.target}"

@@ -118,6 +118,17 @@ def test_only_dlm_needs_the_fencing_of_a_node_that_returns(agent, resets):
     assert len(fenced(cluster)) == resets
 
 
+def test_fencing_succeeds_within_a_minute_after_a_long_device_failure():
+    cluster = three(stonith=True)
+    cluster.fence_ok = False
+    cluster.crash_and_view(*cluster.where("a"))
+    cluster.run(400_000)
+    assert cluster.where("a") == []
+    cluster.fence_ok = True
+    cluster.run(65_000)
+    everything_runs_once(cluster)
+
+
 def first_commands(cluster):
     """Split the pair with a device that hangs, and return the times of the two nodes' commands."""
     cluster.fence_ok = False
