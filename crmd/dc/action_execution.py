@@ -486,8 +486,8 @@ class Execution:
                 self.reprobing.request(*twin.key)
                 self._replan = f"the stop of {name} may also have stopped {twin.resource} on {node}"
         self.ledger.finished(node, result)
-        if requests := self.reprobing.restored_failure(node, result):
-            self._replan = f"the last failure of {name} on {node} still applies"
+        if requests := self.reprobing.settle_erased_failure(node, result):
+            self._replan = f"the probe of {name} on {node} has decided whether its last failure still applies"
         return requests
 
     def claims_written(self, purpose: ClaimsWritten, ok: bool, now: Milliseconds) -> None:

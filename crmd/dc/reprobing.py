@@ -8,7 +8,7 @@ from cib.requests import Request
 from cib.status import copy_history_entry
 from cib.typed_views.claims import ClaimKey
 from cib.typed_views.status_view import recorded_agent, remote_states
-from cib.values.attribute_names import base_name
+from cib.values.attribute_names import base_name, failures_of
 from crmd.claims import storage
 from crmd.claims.evidence import needs_claims
 from crmd.claims.ledger import Ledger
@@ -21,14 +21,14 @@ from crmd.recorded.cib_view import CibView
 from crmd.recorded.inconclusive_probes import is_tolerated
 from crmd.recorded.live_migrations import may_arrive
 from crmd.recorded.operation_history import ends_with_failure
-from lrmd.messages import AgentName, Finished, OrderStamp
+from lrmd.messages import AgentName, Finished, OcfExit, OrderStamp
 from pengine.graph import Busy, Suspended
 
 _KEY = "reprobe"
 
 
 class Reprobing:
-    """Erases operation histories so that the scheduler probes their resources. Fail counts and claims remain."""
+    """Erases operation histories so that the scheduler probes their resources. Claims remain."""
 
     def __init__(
         self,
@@ -136,14 +136,20 @@ class Reprobing:
             *shutdown_locks.kept(cib, node, name),
         ]
 
-    def restored_failure(self, node: str, result: Finished) -> list[Request]:
-        """Return the requests that restore an erased failure, if the result shows the resource as still stopped."""
+    def settle_erased_failure(self, node: str, result: Finished) -> list[Request]:
+        """Return the requests that restore the failure of a resource that is still stopped, or clear its fail count.
+
+        If the resource is running, an administrator has repaired and started it. Its fail count would stop it again.
+        """
         if is_tolerated(result):
             return []
         key = (node, result.operation.resource)
         self._repeated.discard(key)
         self._cleaned_up.discard(key)
         requests = self._failures.pop(key, [])
+        if requests and result.answered(OcfExit.OK, OcfExit.RUNNING_PROMOTED):
+            self.request(*key)  # The executor must forget the failure too, or it would report it to the next DC.
+            return self._cib.delete_transient(node, failures_of(self._cib.transient(node), key[1]))
         return requests if result.says_stopped else []
 
     def cleaned_up(self, node: str, resource: str) -> None:

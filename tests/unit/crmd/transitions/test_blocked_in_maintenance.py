@@ -67,3 +67,27 @@ def test_other_lasting_failure_policies_survive_too(policy, scope):
 
     ask(cluster, CleanupResource(2, "db"))
     assert cluster.where("db") == ["n3"]
+
+
+@pytest.mark.parametrize("code", [1, 5, 6], ids=["error", "not installed", "not configured"])
+@pytest.mark.parametrize("is_started_by_hand", [True, False])
+def test_a_failed_start_bans_a_node_unless_the_administrator_has_started_the_resource_there(code, is_started_by_hand):
+    cluster = running(group("service", dummy("db")))
+    cluster.results.update({(node, "db", "start"): (code, 10) for node in cluster.names})
+    cluster.process_dies("n3", "db")
+    cluster.run(12_000)
+    assert cluster.where("db") == []
+    cluster.results.clear()
+    maintenance(cluster, "true")
+    if is_started_by_hand:
+        cluster.machines["n3"].resources.active["db"] = "started"
+    cluster.trace.clear()
+    maintenance(cluster, "false")
+    cluster.run(3000)
+    cluster.kill_controller(cluster.acting_dc())
+    cluster.run(3000)
+    cluster.kill_controller("n3")
+    cluster.run(15_000)
+
+    assert_undisturbed(cluster)
+    assert cluster.where("db") == ["n3"] * is_started_by_hand
