@@ -69,6 +69,9 @@ MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
 LATE_EFFECT_MS = 5000
 """How long the command of a killed agent may still take to switch its target off."""
+POWER_ON_PERIOD_MS = 600_000
+"""How long after a fencing a failed power-on is repeated. Later, an administrator may be working on the machine."""
+_POWER_ON_PAUSE_MS = 20_000
 _POLL_MS = 500
 _RETURNED = "it has rejoined the cluster"
 _ANSWERED = "it is reachable again"
@@ -161,6 +164,7 @@ class Fencer:
                 self._timer_fired(event.name)
             case _:
                 assert_never(event)
+        self._drop_outdated_power_ons()
         self._start_queued_jobs()
         self._start_runs()
         effects = list(self._out)
@@ -503,9 +507,9 @@ class Fencer:
         if not job.is_answered and (step is None or (step.may_fail and not job.by_people)):
             # All mandatory steps have succeeded; see `FencingAttempt`.
             self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
-            job = self._jobs[job.number] = job.power_on()
+            job = self._jobs[job.number] = job.power_on(self._now, self.records(job.target))
         if step is None:
-            del self._jobs[job.number]
+            self._end_power_on(job, attempt)
             return
         if not job.is_answered:
             job.stage = JobStage.ACTING
@@ -516,6 +520,26 @@ class Fencer:
             parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
         self._record_executor(job, self._node, step.device.id)
+
+    def _end_power_on(self, job: FencingJob, attempt: FencingAttempt) -> None:
+        """End an answered job, or repeat its failed power-on later, because the device's outage may be brief."""
+        assert job.fenced_at is not None
+        if attempt.skipped and self._now < job.fenced_at + POWER_ON_PERIOD_MS:
+            job.stage = JobStage.POWER_ON_PAUSE
+            job.attempt = FencingAttempt(tuple(attempt.skipped), job.timeout_ms)
+            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POWER_ON_PAUSE_MS)))
+        else:
+            del self._jobs[job.number]
+
+    def _drop_outdated_power_ons(self) -> None:
+        """Stop repeating a power-on that another request, a configuration change or the node's return supersedes."""
+        for job in [job for job in self._jobs.values() if job.stage is JobStage.POWER_ON_PAUSE]:
+            others = (other for other in self._jobs.values() if other is not job)
+            is_requested = any(is_same_node(other.target, job.target) for other in others)
+            is_requested_elsewhere = not job.earlier_keys.issuperset(each.key for each in self.records(job.target))
+            if is_requested or is_requested_elsewhere or job.outdated or self._has_restarted(job.target, job.life):
+                del self._jobs[job.number]
+                self._out.append(CancelTimer(job.delay_timer))
 
     def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str, cause: str) -> None:
         tries = attempt.tries
@@ -761,6 +785,9 @@ class Fencer:
                 self._act(job, job.attempt)
         elif kind == "delay" and job.stage is JobStage.ABORTED and job.attempt is not None:
             self._query_after_abort(job, job.attempt)
+        elif kind == "delay" and job.stage is JobStage.POWER_ON_PAUSE and job.attempt is not None:
+            job.stage = JobStage.POWERING_ON
+            self._act(job, job.attempt)
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time", TIMED_OUT)
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):

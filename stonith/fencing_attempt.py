@@ -23,6 +23,8 @@ class FencingAttempt:
         """The devices that must all succeed."""
         self.has_acted = False
         """Whether a step has succeeded."""
+        self.skipped: list[DeviceStep] = []
+        """The optional steps that have failed."""
         self._steps = list(alternative)
         self._timeout_ms = timeout_ms
         self.tries = 0
@@ -75,6 +77,7 @@ class FencingAttempt:
         """Skip the failed step if it is optional, and return whether it was skipped."""
         if not self._steps[0].may_fail:
             return False
+        self.skipped.append(self._steps[0])
         self.succeeded()
         return True
 

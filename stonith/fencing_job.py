@@ -1,5 +1,6 @@
 """The state of a fencing job, which performs one action on one target."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Self
@@ -39,6 +40,8 @@ class JobStage(Enum):
     """Waiting for the target's watchdog, because no device could fence it."""
     POWERING_ON = "powering on"
     """Switching the target on again, after its fencing was reported as successful."""
+    POWER_ON_PAUSE = "power-on pause"
+    """Waiting to repeat a failed power-on."""
 
 
 class LocalWaiter(msgspec.Struct, frozen=True):
@@ -92,6 +95,10 @@ class FencingJob:
     """Why the job is no longer needed. It then starts no further attempt."""
     aborted_at: Milliseconds | None = None
     """When the agent was killed because the job was withdrawn."""
+    fenced_at: Milliseconds | None = None
+    """When the success was reported."""
+    earlier_keys: frozenset[str] = frozenset()
+    """The keys of the target's history records at that time."""
     race: Race | None = None
     unanswered_since: Milliseconds | None = None
     """When the race began, if no device can be assumed to have been reachable since."""
@@ -118,9 +125,12 @@ class FencingJob:
         self.outdated = False
         self.asked.clear()
 
-    def power_on(self) -> Self:
+    def power_on(self, now: Milliseconds, history: Iterable[FenceRecord]) -> Self:
         """Return the job that runs the remaining, optional steps of this successful job."""
-        return replace(self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[], for_loss=False)
+        return replace(
+            self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[], for_loss=False, fenced_at=now,
+            earlier_keys=frozenset((*self.keys, *(each.key for each in history))),
+        )  # fmt: skip
 
     @property
     def takes_turn(self) -> bool:
@@ -130,7 +140,7 @@ class FencingJob:
     @property
     def is_answered(self) -> bool:
         """Whether the result has been reported, so that no further request may share the job."""
-        return self.stage is JobStage.POWERING_ON
+        return self.fenced_at is not None
 
     @property
     def delay_timer(self) -> str:

@@ -183,7 +183,9 @@ def _unclean(node: NodeView, name: str, status: ClusterStatus, attempts: Attempt
 def _offline(node: NodeView, name: str, status: ClusterStatus) -> Finding:
     start = advise("Start the cluster software", "crm cluster start", node.name, on=node.name)
     if fenced := _fenced_since_membership(status, node):
-        finding = Finding.of(WRONG, "nodes.fenced", f"{name} is offline", fenced, remedy=start)
+        instruction = "Check that it has power, then start the cluster software"
+        advice = advise(instruction, "crm cluster start", node.name, on=node.name)
+        finding = Finding.of(WRONG, "nodes.fenced", f"{name} is offline", fenced, remedy=advice)
         return replace(finding, text=f"{finding.summary}; {fenced}")
     if node.missing:
         instruction = "Check its power and network, then start the cluster software"

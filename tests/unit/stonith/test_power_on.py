@@ -1,11 +1,14 @@
 """A failover continues once the fenced node is off, while the fencer powers the node on again."""
 
 import pytest
+from msgspec.structs import replace
 
 from ipc.log.record import Note
+from ipc.timers import SetTimer, TimerFired
 from stonith.device import Device
-from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, PeerSaid
-from stonith.messages import FencingState, ForwardRequest, ForwardResult
+from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, FencerMembers, PeerSaid
+from stonith.fencer import POWER_ON_PERIOD_MS
+from stonith.messages import FencingState, ForwardRequest, ForwardResult, ShareRecords
 from tests.unit.stonith.bench import WALL, Bench, static
 
 BMC = Device("bmc", "fence_ipmilan", {"pcmk_host_list": "n2"})
@@ -35,6 +38,53 @@ def test_a_failed_power_on_is_retried_and_logged_but_does_not_change_the_result(
     assert bench.runs() == bench.done() == bench.sent() == []
     assert "n2 was fenced, but did not power on" in next(each.text for each in bench.out if isinstance(each, Note))
     assert [(record.action, record.state) for record in bench.fencer.records()] == [("reboot", FencingState.SUCCESS)]
+
+
+def fail_to_power_on(bench):
+    for _ in range(2):
+        assert bench.run().action == "on"
+        bench.answer(1)
+    (timer,) = [each for each in bench.out if isinstance(each, SetTimer) and "delay" in each.name]
+    return timer
+
+
+def test_the_power_on_is_repeated_until_the_device_is_back(bench):
+    switch_off(bench)
+    for _ in range(3):
+        fail_to_power_on(bench)
+        bench.wait()
+    assert bench.run().action == "on"
+    bench.answer(0)
+    assert not any(isinstance(each, SetTimer) for each in bench.out)
+
+
+def test_the_repetitions_end(bench):
+    switch_off(bench)
+    bench.now += POWER_ON_PERIOD_MS
+    bench.answer(1)
+    assert not any(isinstance(each, SetTimer) for each in bench.out)
+
+
+@pytest.mark.parametrize("event", ["request", "request elsewhere", "confirmation", "return", "new devices"])
+def test_a_repeated_power_on_does_not_undo_an_administrators_work(bench, event):
+    switch_off(bench)
+    timer = fail_to_power_on(bench)
+    if event == "request":
+        bench.ask("off", number=2)
+        assert bench.run().action == "off"
+        bench.answer(0)
+    elif event == "request elsewhere":
+        record = replace(bench.fencer.records()[0], key="other", action="off", origin="n3")
+        bench.give(PeerSaid("n3", ShareRecords((record,))))
+    elif event == "confirmation":
+        bench.confirm("n2")
+    elif event == "return":
+        bench.give(FencerMembers(("n1", "n2", "n3"), (("n2", 7),)))
+    else:
+        bench.give(DevicesChanged(()))
+    bench.now = timer.at
+    bench.give(TimerFired(timer.name))
+    assert bench.runs() == []
 
 
 def test_a_failed_power_off_is_no_success(bench):
