@@ -15,7 +15,7 @@ from crmd.alerts.remote_node_changes import RemoteNodeChange, RemoteWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
-from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
+from heartbeat.messages import Member, SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
 from lrmd.messages import OperationStatus
 from pengine.causes.incident_events import Code, Occurrence, Result
 from stonith.messages import MANUAL, FenceRecord
@@ -100,6 +100,8 @@ class Fenced(Struct, frozen=True):
     """See `NodeLost`."""
     key: str = ""
     """Identifies the fencing operation on all nodes."""
+    is_in_view: bool = False
+    """Whether the fenced incarnation is a member, so that its loss is still to be reported."""
 
     @property
     def is_off(self) -> bool:
@@ -172,6 +174,7 @@ class FactCollector:
 
         This separates new results from the history that a joining node receives.
         """
+        self._incarnations: tuple[Member, ...] = ()
         self._remotes = RemoteWatch()
         self._drill: running_drill_record.DrillMark | None = None
 
@@ -184,6 +187,7 @@ class FactCollector:
             yield from self._from_view(event.message, document, at, now)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
             self._members = frozenset(event.message.view.names)
+            self._incarnations = event.message.view.members
         elif isinstance(event, Paused):
             self._pause = at - event.duration_ms, at
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, ViewLost) and self._members:
@@ -220,6 +224,7 @@ class FactCollector:
 
     def _from_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
         before, self._members = self._members, frozenset(message.view.names)
+        self._incarnations = message.view.members
         heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
         for node in message.lost:
             if _was_released(document, node):
@@ -247,7 +252,7 @@ class FactCollector:
             event = Occurrence(Code.CONFIRMED_OFF, node, user=record.client)
         else:
             event = Occurrence(Code.FENCED, node, user=user)
-        yield Fenced(at, event, _inside(document, node), record.key)
+        yield Fenced(at, event, _inside(document, node), record.key, Member(node, record.life) in self._incarnations)
 
 
 def _was_released(document: Document, node: str) -> bool:

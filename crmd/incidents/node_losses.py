@@ -96,7 +96,7 @@ class NodeLosses:
             since = began.at if began is not None else fact.at
             self._incidents.untraced.append((Interruption("", node, since, fact.at), incident))
         if fact.is_off:
-            was_lost = node in self.absent or (current is not None and node in self._unfenced)
+            was_lost = node in self.absent or (current is not None and node in self._unfenced and not fact.is_in_view)
             if not was_lost and node != self._node:
                 self.loss_expected.add(node)
                 self.absent.add(node)

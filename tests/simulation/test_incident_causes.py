@@ -18,6 +18,8 @@ from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.scenario import connection, primitive
 from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
+from lab.sweep.outage_faults import OUTAGES
+from lab.sweep.outage_setups import OutageSetup
 from pengine.causes import root_cause_tracing, scheduler_input_history
 from tests.simulation.remote_stage import location
 
@@ -362,3 +364,23 @@ def test_tolerated_failures_count_towards_the_detection_time_and_downtime():
     site.history()
     (incident,) = site.recorded.incidents()
     assert 6000 < broken_ms <= incident.detection_ms <= incident.outages[0].bounds(0, incident.ended)[1] < 10_000
+
+
+def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage():
+    cluster = OutageSetup.parse("pair-dc", "patient").make_cluster()
+    recorded = IncidentLog(cluster)
+    cluster.power.delay_ms = (100, 100)
+    cluster.power.latency_ms = (1500, 1500)
+    cluster.boot_later = lambda *_: None
+    for machine in cluster.machines.values():
+        machine.power_on()
+    cluster.world.run(cluster.world.now + 40_000)
+    link = OUTAGES["link"].script(cluster, "n1")
+    next(link)
+    cluster.world.run(cluster.world.now + 19_200)
+    next(link, None)
+    cluster.world.run(cluster.world.now + 40_000)
+
+    (incident,) = recorded.ended["n2"]
+    assert [step.text for step in incident.steps] == ["n1 lost (no heartbeat on any link)", "n1 fenced"]
+    assert [each.nodes for each in incident.outages if each.down_at] == [("n2",)]
