@@ -73,6 +73,7 @@ POWER_ON_PERIOD_MS = 600_000
 """How long after a fencing a failed power-on is repeated. Later, an administrator may be working on the machine."""
 _POWER_ON_PAUSE_MS = 20_000
 _POLL_MS = 500
+_STATUS_MS = 2000
 _RETURNED = "it has rejoined the cluster"
 _ANSWERED = "it is reachable again"
 _NO_QUORUM = "the partition that requested it has lost quorum"
@@ -455,9 +456,11 @@ class Fencer:
                 self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
 
     def _query_after_abort(self, job: FencingJob, attempt: FencingAttempt) -> None:
+        """Ask the device for the target's power state. A silent device must not prolong the target's quarantine."""
+        assert job.aborted_at is not None
         device = attempt.way[0]
         parameters = self._device_registry.parameters(device, "status", job.target)
-        timeout_ms = device.timeout_ms("status", DEFAULT_QUERY_TIMEOUT_MS)
+        timeout_ms = max(_STATUS_MS, job.aborted_at + LATE_EFFECT_MS - self._now)
         self._runs.begin(job.number, "aborted", device, "status", parameters, timeout_ms)
 
     def _status_after_abort(self, job: FencingJob, attempt: FencingAttempt, *, is_off: bool) -> None:

@@ -56,6 +56,16 @@ def test_a_running_agent_is_killed_and_the_node_is_watched(status):
     assert bench.now == LATE_EFFECT_MS
 
 
+def test_an_unreachable_device_does_not_prolong_the_watch():
+    bench = fencing(IPMI)
+    bench.give(BACK)
+    bench.wait()
+    bench.now += bench.run().timeout_ms
+    bench.answer(None)
+    assert is_cancelled(bench)
+    assert bench.now == LATE_EFFECT_MS
+
+
 def test_a_command_that_takes_effect_is_confirmed_and_the_node_is_switched_on():
     bench = fencing(IPMI)
     bench.give(RESUMED)
