@@ -27,6 +27,10 @@ OTHERWISE = {
         {"", "fake", "rhel7-alt4"},
         "a member in standby connects to the remote node and stops its resources, so the node is not fenced",
     ),
+    "remote-fence-unclean-3": (
+        {""},
+        "a new DC stops the failed connection before it fences, and the node has no resource that needs the fencing",
+    ),
     "year-2038": ({"ip-172.17.1.14"}, _BACK),
     "remote-orphaned": (
         {""},
