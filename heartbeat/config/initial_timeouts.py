@@ -16,6 +16,11 @@ class InitialTimeouts(Struct, frozen=True, kw_only=True):
     deadtime_ms: int
     token_ms: int
     initdead_ms: int
+    knet_ping_ms: int = 0
+    """The interval between Corosync's pings, or 0 for its default, which is a quarter of the token timeout.
+
+    Corosync uses a link again only after three pings. Rare pings would miss the working periods of a flapping link.
+    """
 
     @property
     def warntime_ms(self) -> int:
@@ -37,10 +42,11 @@ class InitialTimeouts(Struct, frozen=True, kw_only=True):
             deadtime_ms=wanted_ms,
             token_ms=wanted_ms,
             initdead_ms=self.initdead_ms,
+            knet_ping_ms=min(self.knet_ping_ms, wanted_ms // 4),
         )
 
 
-PATIENT = InitialTimeouts(keepalive_ms=500, deadtime_ms=12_000, token_ms=9000, initdead_ms=150_000)
+PATIENT = InitialTimeouts(keepalive_ms=500, deadtime_ms=12_000, token_ms=9000, initdead_ms=150_000, knet_ping_ms=500)
 """The default. It also tolerates a node that boots two minutes after the others.
 
 The token timeout alone must cover a stall, because a node rejoins the cluster after a longer one.

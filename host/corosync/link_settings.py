@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from heartbeat.config.corosync_conf import BadConf, Section, parse, with_entry, with_section, without_section
 from heartbeat.config.corosync_nodes import LINKS_MAX, listed, number
@@ -110,6 +111,14 @@ def with_link(text: str, link: CorosyncLink) -> str:
         text = without_section(text, section)
     values = {"linknumber": str(link.number), **link.options}
     return with_section(text, parse(text).below("totem")[-1], "interface", values) if link.options else text
+
+
+def with_ping_interval(text: str, interval_ms: int) -> str:
+    """Return corosync.conf with a ping interval for all knet links. Their ping timeout still follows the token."""
+    root = parse(text)
+    for link in read_links(root).values() if root.get("totem.transport") == "knet" else ():
+        text = with_link(text, replace(link, options={**link.options, "knet_ping_interval": str(interval_ms)}))
+    return text
 
 
 def needs_recreating(old: CorosyncLink, new: CorosyncLink) -> bool:

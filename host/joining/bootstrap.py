@@ -60,7 +60,7 @@ def first_files(
     key = os.urandom(SECRET_BYTES)
     if engine == "corosync":
         return node_files(initial_config.ha_cf_on_corosync(timeouts), key) + corosync_join.first_files(
-            name, links, timeouts.token_ms, transport
+            name, links, timeouts, transport
         )
     ha_cf = initial_config.ha_cf(local_node_name(), links, timeouts=timeouts)
     return node_files(ha_cf, key)

@@ -12,9 +12,10 @@ from pathlib import Path
 from crmd.corosync_conf import runs_no_cluster
 from heartbeat.config.cluster_stack import FILE_NAME as ENGINE
 from heartbeat.config.corosync_conf import Section, encoded
+from heartbeat.config.initial_timeouts import InitialTimeouts
 from heartbeat.corosync import config_files, timeouts
 from heartbeat.network.interfaces import family_of
-from host.corosync import local_corosync, node_list
+from host.corosync import link_settings, local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from host.corosync.quorum_device import DATABASE
 from host.joining.host_facts import addresses_of
@@ -27,17 +28,19 @@ from manage.common.tool_error import Failure
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
-def first_files(cluster: str, links: Sequence[Interface], token_ms: int, transport: str) -> list[File]:
+def first_files(cluster: str, links: Sequence[Interface], times: InitialTimeouts, transport: str) -> list[File]:
     """Return the files for a new Corosync cluster: corosync.conf, the key, and the file that records the
     cluster stack.
     """
     conf = node_list.new_conf(cluster, local_node_name(), [link.address for link in links])
-    return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), token_ms)
+    return new_files(node_list.with_transport(conf, transport), os.urandom(node_list.KEY_BYTES), times)
 
 
-def new_files(conf: str, key: bytes, token_ms: int) -> list[File]:
-    """Return the files to install on a Corosync node, given corosync.conf, the key and the token timeout."""
-    conf = timeouts.with_token(conf, token_ms)
+def new_files(conf: str, key: bytes, times: InitialTimeouts) -> list[File]:
+    """Return the files to install on a Corosync node, given corosync.conf, the key and the timeouts."""
+    conf = timeouts.with_token(conf, times.token_ms)
+    if times.knet_ping_ms:
+        conf = link_settings.with_ping_interval(conf, times.knet_ping_ms)
     return [
         File("corosync", config_files.CONF.name, encoded(conf), 0o644),
         File("corosync", config_files.KEY.name, key, 0o400),

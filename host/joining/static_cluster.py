@@ -95,7 +95,7 @@ def static_files(
     timeouts = defaults.with_deadtime(deadtime_s)
     if engine == "corosync":
         ha_cf = initial_config.ha_cf_on_corosync(timeouts)
-        more = corosync_join.new_files(_corosync_conf(name, nodes), keys[SECRET_BYTES:], timeouts.token_ms)
+        more = corosync_join.new_files(_corosync_conf(name, nodes), keys[SECRET_BYTES:], timeouts)
     else:
         ha_cf = initial_config.ha_cf(here, links, timeouts=timeouts, all_nodes=nodes)
         more = []

@@ -200,7 +200,7 @@ def create(
 def configure_corosync(context: ProcedureContext, cluster: NewCluster) -> list[File]:
     """Write and return corosync.conf and its key without starting the cluster, so that the file can be edited first."""
     _check_corosync_links(context, cluster.links, cluster.transport)
-    files = corosync_join.first_files(cluster.name, cluster.links, cluster.timeouts.token_ms, cluster.transport)
+    files = corosync_join.first_files(cluster.name, cluster.links, cluster.timeouts, cluster.transport)
     if not context.dry_run:
         confirm_corosync_files(context)
         with clean_exit_on_signal():

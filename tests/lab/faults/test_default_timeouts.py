@@ -16,8 +16,8 @@ AFTERMATH_S = 20
 """Longer than either stack takes to declare a node lost."""
 
 
-@pytest.mark.long(seconds=210, watches=("heartbeat/config/initial_timeouts.py",))
-@pytest.mark.both_engines(seconds=230)
+@pytest.mark.long(seconds=235, watches=("heartbeat/config/initial_timeouts.py",))
+@pytest.mark.both_engines(seconds=255)
 def test_brief_faults_and_a_late_node_cause_no_fencing() -> None:
     with Lab.create(["n1", "n2", "n3"]) as lab:
         site = BareSite(lab)
@@ -34,10 +34,10 @@ def test_brief_faults_and_a_late_node_cause_no_fencing() -> None:
         time.sleep(FAULT_S)
         lab["n1"].resume()
         time.sleep(AFTERMATH_S)
-        lab.cut("n1", "n2")
-        lab.cut("n1", "n3")
-        time.sleep(FAULT_S)
-        lab.heal()
+        for _ in range(3):
+            with lab.switch_outage(hides_fence_devices=False):
+                time.sleep(FAULT_S)
+            time.sleep(3)
         time.sleep(AFTERMATH_S)
         assert read(lab.journal) == before
 

@@ -10,6 +10,7 @@ from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.corosync.timeouts import read_timeouts
 from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.stack_config_conversion import ha_cf_for_heartbeat
+from host.corosync.link_settings import ping_risks, read_links
 from host.joining.messages import Interface
 from host.joining.static_cluster import static_files
 
@@ -50,3 +51,12 @@ def test_options_select_the_timeouts_and_a_stack_switch_keeps_them(options, nati
 
 def test_fast_failover_keeps_the_key_so_that_a_node_can_rejoin_a_released_cluster():
     assert files("--fast-failover")["authkeys"] == files("")["authkeys"]
+
+
+@pytest.mark.parametrize(
+    ("options", "interval"), [("", "500"), ("--deadtime 1", "250"), ("--fast-failover --deadtime 10", None)]
+)
+def test_corosync_pings_often_enough_to_use_a_flapping_link(options, interval):
+    root = parse(files(options, "corosync")["corosync.conf"].decode())
+    assert read_links(root)[0].options.get("knet_ping_interval") == interval
+    assert list(ping_risks(root, 0)) == []
