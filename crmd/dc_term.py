@@ -148,8 +148,9 @@ class DcTerm:
         execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join)
         private = self._member.follower.private
         return Coordinator(
-            outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._before.last_request
-        )
+            outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._member.started,
+            self._before.last_request,
+        )  # fmt: skip
 
     # Start and end of the term
 

@@ -105,6 +105,8 @@ class ClusterSettings(msgspec.Struct, frozen=True):
     engine: Engine = "heartbeat"
     node_ids: tuple[tuple[str, int], ...] = ()
     """The (name, Corosync ID) pair of each node. Empty with the native stack."""
+    initdead_ms: int = 0
+    """How long after its start a node waits for the nodes that it has never seen."""
 
 
 # heartbeat -> crmd

@@ -109,12 +109,13 @@ class Coordinator:
         resets: ClusterFencingStatus,
         private: PrivateAttributes,
         cluster: ClusterSettings,
+        started: Milliseconds,
         last_request: int = 0,
     ) -> None:
         """Create the DC's main logic after this node has won an election.
 
-        `last_request` is the number of this node's last request to the scheduler. Numbering continues from there, so
-        that a late reply to a request from before the election cannot be mistaken for a current one.
+        `started` is when this controller started. `last_request` is the number of its last request to the scheduler.
+        Numbering continues from there, so that a late reply from before the election is not mistaken for a current one.
         """
         self.term = term
         self.join = join
@@ -122,7 +123,7 @@ class Coordinator:
         self.clients = DcClients(outbox, term, cib, join, execution)
         self.private = PrivateChanges(outbox, term, cib, join, private)
         self.register = NodeRegister(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
-        self.remotes = RemoteNodes(outbox, me.name, cib, join, execution, resets, cluster)
+        self.remotes = RemoteNodes(outbox, me.name, cib, join, execution, resets, cluster, started)
         self._withheld = WithheldActions(outbox)
         self._held_resources: set[Busy] = set()
         """The resources that the last request omitted because their member is being fenced."""

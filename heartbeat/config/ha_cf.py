@@ -91,8 +91,9 @@ class HaConfig:
         """Return the settings that the controller needs."""
         arbiter = "" if self.arbiter is None else self.arbiter.name
         return ClusterSettings(
-            self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug, self.engine
-        )
+            self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug, self.engine,
+            initdead_ms=self.initdead,
+        )  # fmt: skip
 
     def for_import(self) -> ForImport:
         """Return the ha.cf settings that are needed to convert a classic haresources configuration into a CIB."""

@@ -9,8 +9,10 @@ from ipc.status_notices import STARTUP_WAIT, Topic
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync_conf import CorosyncConf
-from lab.simulator.scenario import PRIMITIVES, Scenario, names
+from lab.simulator.scenario import PRIMITIVES, Scenario, connection, names
 from lab.simulator.world import World
+from lab.sweep.outage_setups import OutageSetup
+from lab.sweep.setups import APP, REMOTE
 
 pytestmark = pytest.mark.simulation
 WAITING = Topic(STARTUP_WAIT, ("n3",))
@@ -38,3 +40,26 @@ def test_the_wait_and_the_fencing_name_initdead(corosync):
     (record,) = fencer.history(FenceHistory(1), "root", world.now).records
     assert record.target == "n3"
     assert "initdead" in record.why
+
+
+@pytest.mark.parametrize("layout", ["remote", "remote@corosync"])
+@pytest.mark.parametrize(("late_ms", "is_fenced"), [(30_000, False), (120_000, False), (170_000, True)])
+@pytest.mark.parametrize("parameters", [{}, {"reconnect_interval": "60s"}], ids=["", "reconnect_interval"])
+def test_a_remote_node_may_boot_as_late_as_a_member(layout, late_ms, is_fenced, parameters, monkeypatch):
+    pairs = "".join(f'<nvpair id="p" name="{name}" value="{value}"/>' for name, value in parameters.items())
+    text = connection(REMOTE).replace(
+        "</primitive>", f'<instance_attributes id="i">{pairs}</instance_attributes></primitive>'
+    )
+    monkeypatch.setattr("lab.sweep.outage_setups.connection", lambda _: text)
+    cluster = OutageSetup.parse(layout, "patient").make_cluster()
+    world, remote = cluster.world, cluster.remotes[REMOTE]
+    for machine in cluster.machines.values():
+        machine.power_on()
+    world.run(world.now + late_ms)
+    if not remote.powered:
+        remote.power_on()
+    world.run(world.now + 20_000)
+
+    fencer = cluster.machines["n1"].controller.core._member.local_fencer  # noqa: SLF001
+    assert [each.target for each in fencer.records("")] == [REMOTE] * is_fenced
+    assert sum(APP in each.resources.active for each in cluster.all_machines.values()) == 1

@@ -41,7 +41,7 @@ from crmd.recorded.remote_connection_results import CONNECTION
 from crmd.recorded.remote_node_states import state_of
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, TimerOwner
-from heartbeat.messages import ClusterSettings, Quorum
+from heartbeat.messages import ClusterSettings, NodesAwaited, Quorum
 from ipc.status_notices import OTHER, Notices, Topic, state_topic
 from ipc.time_units import Milliseconds
 from lrmd.messages import OcfExit
@@ -78,6 +78,7 @@ class RemoteNodes:
         execution: Execution,
         resets: ClusterFencingStatus,
         settings: ClusterSettings,
+        started: Milliseconds,
     ) -> None:
         self._outbox = outbox
         self._cib = cib
@@ -86,6 +87,8 @@ class RemoteNodes:
         self._routes = execution.routes
         self._resets = resets
         self._settings = settings
+        self._startup_end = started + settings.initdead_ms
+        """The time until which a node that was never seen may still be booting."""
         self._first_use = FirstUse(cib, join)
         self._reachability = Reachability(outbox, me, cib, join, execution)
         self._watched: dict[str, _Observation] = {}
@@ -127,7 +130,7 @@ class RemoteNodes:
             self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_node_states.maintenance(changes))
         if self._first_use.why_not:
             graph = transition_filter.without_bundles(graph)
-        facts = self._facts(graph)
+        facts = self._facts(graph, now)
         states = {node: classify(each) for node, each in facts.items()}
         restrictions = {
             node: restriction(state, facts[node], self._history(node))
@@ -232,7 +235,7 @@ class RemoteNodes:
             and (bool(self._failed_on_others(node)) or node in self._reachability.excluded_members())
         )
 
-    def _facts(self, graph: Graph) -> dict[str, Facts]:
+    def _facts(self, graph: Graph, now: Milliseconds) -> dict[str, Facts]:
         remotes, options = self._cib.remote_nodes(), self._cib.options()
         records = {node: RemoteStateView(node) for node in remotes}
         records |= {each.name: each for each in recorded_states(self._cib.document)}
@@ -257,6 +260,7 @@ class RemoteNodes:
                 was_shut_down=records[node].absent == remote_node_states.STOPPED_THERE,
                 fencing_enabled=options.stonith_enabled,
                 startup_fencing=options.startup_fencing,
+                is_within_initdead=now < self._startup_end,
                 has_lease=not records[node].unleased,
                 in_maintenance=records[node].in_maintenance,
                 launcher=remotes[node].launcher if node in remotes and self._left_running(records[node]) else "",
@@ -310,6 +314,8 @@ class RemoteNodes:
         for node, state in self.states.items():
             if state is State.FOREIGN_OWNER:
                 yield f"{node} answers, but {facts[node].session.refusal}.", state_topic(node)
+            elif state is State.BOOTING:
+                yield f"The cluster is {NodesAwaited((node,), self._settings.initdead_ms).text}.", state_topic(node)
             elif state is State.NO_LEASE and not facts[node].in_maintenance:
                 yield (
                     (
@@ -369,6 +375,9 @@ class RemoteNodes:
         if _is_due(self._takeover_deadline, now):
             self._takeover_deadline = None
             self._execution.request_scheduler_run(now)
+        if _is_due(self._boot_deadline, now):
+            self.states = {node: state for node, state in self.states.items() if state is not State.BOOTING}
+            self._execution.abort("initdead has expired", now)
         self._reachability.send_due(now)
         self._set_timer(now)
 
@@ -380,9 +389,13 @@ class RemoteNodes:
             self._outbox.write(Upkeep("an expired lease"), self._routes.mark_down(node, fenced=False))
             self._execution.abort(text, now)
 
+    @property
+    def _boot_deadline(self) -> int | None:
+        return self._startup_end if State.BOOTING in self.states.values() else None
+
     def _set_timer(self, now: Milliseconds) -> None:
         self._reachability.schedule(now)
-        deadlines = [self._takeover_deadline, *self._reachability.next_ping.values()]
+        deadlines = [self._takeover_deadline, self._boot_deadline, *self._reachability.next_ping.values()]
         for session in self._routes.sessions.values():
             deadlines += [session.lease_deadline, session.retry_deadline]
         earliest = min((at for at in deadlines if at is not None), default=None)

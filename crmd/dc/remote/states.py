@@ -57,6 +57,8 @@ class State(Enum):
     """The node rejects this partition."""
     STALE_FAILURE = auto()
     """The graph fences a node for a failure of its connection, but the node has joined or answered since."""
+    BOOTING = auto()
+    """The node has not answered since the cluster started, and `initdead` has not expired."""
     LAST_ATTEMPT = auto()
     """The graph fences the node, but it may be reachable again after a shutdown or a failed connection attempt."""
     AWAITING_MEMBER = auto()
@@ -117,6 +119,8 @@ class Facts(NamedTuple):
     """The node's daemon was stopped cleanly, and may have been started since the last ping."""
     fencing_enabled: bool = True
     startup_fencing: bool = True
+    is_within_initdead: bool = False
+    """The DC's controller started less than `initdead` ago."""
     has_lease: bool = True
     in_maintenance: bool = False
     launcher: str = ""
@@ -151,6 +155,12 @@ class Facts(NamedTuple):
         return link is Link.RETRYING or (may_answer and RetryStarted in TRANSITIONS[link])
 
     @property
+    def may_be_booting(self) -> bool:
+        """Whether the cluster has just started, and its attempts to connect to this remote node have had no answer."""
+        is_silent = self.session.link is Link.UNREACHABLE or self.may_retry
+        return self.is_new and self.is_within_initdead and is_silent
+
+    @property
     def is_new(self) -> bool:
         """Whether the cluster has never seen this remote node and `startup-fencing` is enabled.
 
@@ -174,6 +184,7 @@ _RULES: _Rules = (
     (State.JOINING, lambda node: bool(node.session.joining_through)),
     (State.FOREIGN_OWNER, lambda node: node.session.link is Link.REFUSED and node.kind is not Kind.UNCONFIGURED),
     (State.STALE_FAILURE, lambda node: node.graph_fences and node.responds and node.failed_on_others),
+    (State.BOOTING, lambda node: node.graph_fences and node.may_be_booting),
     (State.LAST_ATTEMPT, lambda node: node.graph_fences and node.may_retry),
     (State.AWAITING_MEMBER, lambda node: node.graph_fences and not node.joined and node.member_being_fenced),
     (State.TO_FENCE, lambda node: node.graph_fences),
@@ -200,6 +211,7 @@ BLOCKED: dict[State, Block] = {
     State.STRANDED: _RESOURCES,
     State.FOREIGN_OWNER: _RESOURCES | Block.FENCING,
     State.STALE_FAILURE: _RESOURCES | Block.FENCING | Block.CONNECTION,
+    State.BOOTING: _RESOURCES | Block.FENCING,
     State.LAST_ATTEMPT: _RESOURCES | Block.FENCING,
     State.AWAITING_MEMBER: _RESOURCES | Block.FENCING,
     State.TO_FENCE: Block.NOTHING,

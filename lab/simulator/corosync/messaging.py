@@ -65,7 +65,9 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         nodes = tuple(RingNode(node, name) for name, node in ids.items())
         arbitrates = conf.device_votes > 0 and conf.device_arbitrates
         ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms, conf.device_ms, arbitrates)
-        settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
+        settings = ClusterSettings(
+            scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms, initdead_ms=scenario.initdead_ms
+        )
         saved = machine.disk.heartbeat
         core = CorosyncNode(machine.name, ring, scenario.initdead_ms, settings, saved, payload_max=conf.payload_bytes)
         super().__init__(machine, core)

@@ -39,7 +39,9 @@ def make_core(machine: SimulatedMachine, saved: DurableState) -> HeartbeatNode:
         deadtime_ms=scenario.deadtime_ms,
         initdead_ms=scenario.initdead_ms,
     )
-    settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
+    settings = ClusterSettings(
+        scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms, initdead_ms=scenario.initdead_ms
+    )
     third = scenario.third_party
     ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
     nodes = tuple(machine.cluster.machines)

@@ -39,6 +39,9 @@ EXAMPLES = {
     State.JOINING: Facts(session=LOST.expecting("a"), graph_fences=True),
     State.FOREIGN_OWNER: Facts(session=SESSIONS[Link.REFUSED], graph_fences=True),
     State.STALE_FAILURE: Facts(session=JOINED, graph_fences=True, failed_on_others=True),
+    State.BOOTING: Facts(
+        presence=Presence.NEVER_SEEN, session=SESSIONS[Link.UNREACHABLE], graph_fences=True, is_within_initdead=True
+    ),
     State.LAST_ATTEMPT: Facts(session=LOST, graph_fences=True, has_excluded_members=True),
     State.AWAITING_MEMBER: Facts(session=LOST, graph_fences=True, member_being_fenced=True),
     State.TO_FENCE: Facts(session=SESSIONS[Link.UNREACHABLE], graph_fences=True, has_excluded_members=True),
