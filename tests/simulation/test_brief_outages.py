@@ -2,8 +2,10 @@
 
 import pytest
 
+from lab.simulator.scenario import primitive
 from lab.sweep.outage_case import OutageCase
 from lab.sweep.outage_setups import OutageSetup
+from tests.simulation import remote_stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three, two
 
 pytestmark = pytest.mark.simulation
@@ -166,3 +168,18 @@ def test_the_lead_over_an_earlier_release_is_not_spent_on_waiting(monkeypatch):
     current = first_command_ms()
     monkeypatch.setattr("crmd.local_member.RACE_RULES", "a capability that no member has")
     assert current - first_command_ms() >= 400
+
+
+@pytest.mark.parametrize("fencing", [True, False])
+def test_an_isolated_owner_stops_a_remote_resource_for_its_own_stop_only_without_fencing(fencing):
+    order = '<rsc_order id="storage-first" first="storage" then="db" kind="Optional"/>'
+    home = remote_stage.location("storage", "b", 100)
+    stage = remote_stage.cluster(home, order, resources=primitive("storage"), fencing=fencing)
+    assert stage.where("storage") == ["b"]
+
+    stage.install("b", lost=("a", "c"))
+    stage.run(500)
+
+    assert (stage.where("db"), stage.where("storage")) == ((["r1"], ["b"]) if fencing else ([], []))
+    stage.run(20_000)
+    assert (stage.where("db"), stage.where("storage")) == ([], [])

@@ -189,7 +189,7 @@ class RemoteNodes:
 
         The delay cannot make a resource run twice. Before the quorate partition starts a remote node's resources
         elsewhere, it must connect to the node, fence it, or wait until the node has stopped its own resources (lease
-        expiry).
+        expiry). With fencing, the members' own stops can wait too, because that partition fences the members first.
         """
         must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
         if must_stop != self._must_stop:
@@ -201,7 +201,9 @@ class RemoteNodes:
             return graph
         remotes = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
         bundles = {node for node, host in self._routes.hosts().items() if host in remotes}
-        return transition_filter.without_stops(graph, remotes | bundles)
+        return transition_filter.without_stops(
+            graph, remotes | bundles, may_delay_others=self._cib.options().stonith_enabled
+        )
 
     def check_watched(self, now: Milliseconds) -> None:
         """Request a scheduler run if actions were withheld because of a remote node's state, and that state has since

@@ -179,14 +179,15 @@ def _connect_first(graph: Graph, awaited: _Awaited, blocked: set[int]) -> Graph:
     return replace(graph, synapses=tuple(map(reordered, graph.synapses)))
 
 
-def without_stops(graph: Graph, nodes: Collection[str]) -> Graph:
+def without_stops(graph: Graph, nodes: Collection[str], *, may_delay_others: bool) -> Graph:
     """Return the transition graph without the stop and demote actions on `nodes`.
 
-    An action is kept if a stop on another node depends on it.
+    Unless `may_delay_others` is set, an action is kept if a stop on another node depends on it.
     """
     stops = _deactivations(graph)
     there = {each.id for each in stops if each.node_name in nodes or connection_of(each) in nodes}
-    return _without(graph, there - _with_inputs(graph, (each for each in stops if each.id not in there)))
+    urgent = () if may_delay_others else (each for each in stops if each.id not in there)
+    return _without(graph, there - _with_inputs(graph, urgent))
 
 
 def without_bundles(graph: Graph) -> Graph:
