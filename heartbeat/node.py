@@ -368,12 +368,12 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             return self._reset(f"{reason}, and so was its watchdog")
         note = Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
         down = self._departed.known_down(self.view)
-        quorum = self.quorum
+        was_quorate = self.quorum.quorate
         effects = self._end_incarnation(reason, now, note)
         if len(self._voters) == 2 and duration_ms + self._timing.deadtime_ms < self._timing.initdead_ms:
             self._departed.restore(down)  # A peer that has booted meanwhile is still waiting for initdead.
-            if quorum.quorate:
-                self._quorum_state.resume(self._timing.resume_ms, down if quorum.config_writes else ())
+            if was_quorate:
+                self._quorum_state.resume(self._timing.resume_ms)
         return effects
 
     def _rejoin(self, event: str, reason: str, now: Milliseconds) -> list[Effect]:

@@ -97,9 +97,9 @@ class QuorumState:
         """
         self._core.start_incarnation()
 
-    def resume(self, wait_ms: int, partners: tuple[str, ...]) -> None:
+    def resume(self, wait_ms: int) -> None:
         """See `QuorumCore.resume`."""
-        self._core.resume(wait_ms, partners)
+        self._core.resume(wait_ms)
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
         """Compute quorum for a new cluster membership. `down` lists the nodes outside it that are known to be down."""

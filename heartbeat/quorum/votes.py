@@ -83,14 +83,13 @@ class QuorumCore:
         self._goes_on = self._left_behind = False
         self._resume_ms = 0
 
-    def resume(self, wait_ms: int, partners: tuple[str, ...]) -> None:
+    def resume(self, wait_ms: int) -> None:
         """Let a node that had quorum before a brief pause continue once its peer has been silent for `wait_ms`.
 
         This applies only with fencing. The peer cannot have taken over without fencing this node, and is itself fenced
-        before anything starts here. `partners` were down, and so cannot have changed the configuration.
+        before anything starts here.
         """
         self._resume_ms = wait_ms
-        self._partners.update(partners)
 
     def installed(self, view: View, still_heard: tuple[str, ...]) -> None:
         """Record a new cluster membership.

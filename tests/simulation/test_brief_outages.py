@@ -69,6 +69,21 @@ def test_survivors_keep_their_service_through_a_stall_while_a_node_is_down(layou
     assert stalled_with_a_node_down(layout, 15_000, after_ms) == (False, True)
 
 
+def test_the_last_node_of_a_pair_needs_force_for_changes_after_a_stall():
+    case = OutageCase(OutageSetup.parse("pair", "patient"))
+    world = case.cluster.world
+    broken, survivor = case.cluster.machines.values()
+    case.cluster.boot_later = lambda *_: None
+    broken.power_off("broken")
+    world.run(world.now + 30_000)
+    survivor.pause()
+    world.run(world.now + 15_000)
+    survivor.resume()
+    world.run(world.now + 20_000)
+    quorum = survivor.controller.core._member.membership.quorum  # noqa: SLF001
+    assert (quorum.quorate, quorum.config_writes) == (True, False)
+
+
 def test_survivors_lose_quorum_if_the_peer_could_have_started_alone_during_the_stall():
     assert stalled_with_a_node_down("pair", 150_000) == (True, False)
 
