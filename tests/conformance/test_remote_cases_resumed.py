@@ -31,6 +31,10 @@ OTHERWISE = {
         {""},
         "a new DC stops the failed connection before it fences, and the node has no resource that needs the fencing",
     ),
+    "remote-recover-fail": (
+        {"", "FAKE1", "FAKE2", "FAKE6", "rhel7-auto4"},
+        "the lost remote node answers before it is fenced, so it reconnects and keeps its resources",
+    ),
     "year-2038": ({"ip-172.17.1.14"}, _BACK),
     "remote-orphaned": (
         {""},
