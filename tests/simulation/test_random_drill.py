@@ -119,12 +119,13 @@ def test_the_manuals_examples_pass_verify_and_give_the_documented_findings(kind,
     text, known = mistake(kind)
     said = run(file(text), "configure verify")
     assert [line for line in said.err.splitlines() if "there is no agent" not in line] == []
-    tally = drilled(cib(text), first=5, until=lambda finding: True, **known)
+    first = 50 if kind == "both fenced" else 5  # Only about one run in 60 has the timing of that race.
+    tally = drilled(cib(text), first=first, until=lambda finding: True, **known)
     assert kinds(tally) == [kind]
     shown = manual.block(PAGE, MISTAKES[kind][2]).text.splitlines()
     assert shown[0].replace("n2", "n1") == next(random_drill_output.report(tally)).replace("n2", "n1")
     assert shown[1].strip() == f"advice: {tally.found[0].finding.mends[0]}"
-    assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=5, **known)) == []
+    assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=first, **known)) == []
 
 
 @long(4)
