@@ -163,7 +163,7 @@ class Requests:
         node = self._any_host()
         asked = self._rng.choice([each for each in self._cluster.machines.values() if each.name != node])
         step = partial(self._clients.ask, lambda number: Fence(number, node, "reboot"), at=asked)
-        interrupts = self._instances if self._quorum_needs(node) else self._on(node)
+        interrupts = self._instances if self._quorum_needs(node) else [*self._on(node), *self._displaced_by(node)]
         return Procedure(f"fence {node}", [step] * self._cluster.all_machines[node].powered, interrupts, node)
 
     def switchover(self) -> Procedure:
@@ -225,6 +225,14 @@ class Requests:
         return Procedure(kind, [step], on_members, invariant=Invariant.CONNECTION_FAILOVER)
 
     # ----------------------------------------------------------------------------------------------------------------
+
+    def _displaced_by(self, node: str) -> list[Instance]:
+        """Return the unpromoted instances that a returning primary may displace, because its score exceeds stickiness.
+
+        Its replacement may have been promoted meanwhile. The scheduler then keeps that one, and stops the other.
+        """
+        is_primary = (node, promotion_of(CLONED)) in self._instances
+        return self._named(CLONED) if is_primary and self._score_of(node, CLONED) > layout.STICKINESS else []
 
     def _quorum_needs(self, node: str) -> bool:
         """Return whether the node is the `auto_tie_breaker` of two, so that the other has no quorum without it."""
