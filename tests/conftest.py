@@ -43,10 +43,22 @@ COPIES_LOOKED_AT = 20
 
 def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(500_000)  # until the tests are collected, nearly all objects stay alive
+    if _is_plain_run(config):
+        config.option.markexpr = selection.QUICK_MARKERS
     if (path := os.environ.get(results.FILE_VARIABLE)) and not hasattr(config, "workerinput"):
         config.pluginmanager.register(results.Recorder(Path(path)))
     if path:
         config.pluginmanager.register(cpu_time.Meter(), cpu_time.PLUGIN)
+
+
+def _is_plain_run(config: pytest.Config) -> bool:
+    """Return whether the command names neither paths nor markers. Selecting all tests would then take many hours."""
+    has_paths = config.args_source == config.ArgsSource.ARGS
+    return not has_paths and config.getoption("markexpr") in ("", selection.QUICK_MARKERS)
+
+
+def pytest_report_header(config: pytest.Config) -> list[str]:
+    return ["selected: the quick tests; name a path or use ./run test to run others"] if _is_plain_run(config) else []
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -57,10 +69,13 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo) -> None:
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import a test file from which the stage selects nothing."""
-    if (plan := os.environ.get(selection.PLAN_VARIABLE)) and collection_path.name.startswith("test_"):
-        file = os.path.relpath(collection_path, config.rootpath)
-        quick = config.getoption("markexpr") == selection.QUICK_MARKERS
-        return selection.omits_file(file, selection.Plan.read(Path(plan)).suite, quick=quick) or None
+    if not collection_path.name.startswith("test_"):
+        return None
+    file = os.path.relpath(collection_path, config.rootpath)
+    if config.getoption("markexpr") == selection.QUICK_MARKERS:
+        return selection.omits_file(file, "standard", quick=True) or None
+    if plan := os.environ.get(selection.PLAN_VARIABLE):
+        return selection.omits_file(file, selection.Plan.read(Path(plan)).suite, quick=False) or None
     return None
 
 

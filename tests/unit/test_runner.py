@@ -1,5 +1,7 @@
 """The test runner retries only timeouts and setup errors, selects suites, and resumes a full run."""
 
+import subprocess
+
 import pytest
 
 from tests import allowed_skips, parallel_labs, run, selection
@@ -283,3 +285,19 @@ def test_a_full_run_is_resumed_only_on_unchanged_code(tmp_path, monkeypatch):
 @pytest.mark.parametrize("prefix", [*selection.STANDARD, *selection.MEDIUM, *selection.ALWAYS])
 def test_the_tests_listed_for_the_standard_suite_exist(prefix):
     assert (run.ROOT / "tests" / prefix).exists()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [((), ["quick"]), (("-n", "1"), ["quick"]), (("-m", "lab"), ["lab"]), (("tests",), ["lab", "quick", "slow"])],
+)
+@pytest.mark.slow
+def test_plain_pytest_runs_only_the_quick_tests(tmp_path, arguments, expected):
+    (tmp_path / "pytest.ini").write_text("[pytest]\ntestpaths = tests\naddopts = -p tests.conftest\n")
+    for folder, name, marker in (("unit", "quick", "other"), ("unit", "slow", "slow"), ("lab", "lab", "lab")):
+        file = tmp_path / "tests" / folder / f"test_{name}.py"
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(f"import pytest\n@pytest.mark.{marker}\ndef test_it(): open('{name}.ran', 'w').close()\n")
+    environment = {"PYTHONPATH": str(run.ROOT)}
+    subprocess.run(run.pytest(*arguments), cwd=tmp_path, env=environment, check=True, capture_output=True)
+    assert sorted(file.stem for file in tmp_path.glob("*.ran")) == expected
