@@ -20,10 +20,12 @@ from ipc.log.record import Note
 
 _SYSFS = Path("/sys")
 _MISC_MAJOR = 10
-_GETSUPPORT = 0x80285700
-_GETTIMEOUT = 0x80045707
+_READ = 0x40000000 if os.uname().machine.startswith(("ppc", "mips", "sparc")) else 0x80000000
+"""The direction bits of a reading ioctl. Source: _IOC_READ and _IOC_DIRSHIFT in each architecture's asm/ioctl.h."""
+_GETSUPPORT = _READ | 0x285700
+_GETTIMEOUT = _READ | 0x45707
 _SETTIMEOUT = 0xC0045706
-_GETPRETIMEOUT = 0x80045709
+_GETPRETIMEOUT = _READ | 0x45709
 _SETPRETIMEOUT = 0xC0045708
 _SETTABLE, _MAGICCLOSE, _ALARMONLY = 0x0080, 0x0100, 0x0400
 _INFO = struct.Struct("=II32s")

@@ -2,6 +2,8 @@
 
 import errno
 import fcntl
+import os
+import runpy
 import struct
 from collections.abc import MutableSequence
 from pathlib import Path
@@ -149,3 +151,11 @@ def test_missing_device_is_logged_with_the_consequence(machine: Machine) -> None
     armed, (note,) = arm(str(machine.device), Milliseconds(1000), Milliseconds(0))
     assert armed is None
     assert "will not be rebooted if it hangs" in note.text
+
+
+@pytest.mark.parametrize(
+    ("architecture", "expected"), [("x86_64", 0x80045707), ("s390x", 0x80045707), ("ppc64le", 0x40045707)]
+)
+def test_the_timeout_is_read_with_the_architectures_request(architecture, expected, monkeypatch):
+    monkeypatch.setattr(os, "uname", lambda: os.uname_result(("Linux", "n1", "6.1", "1", architecture)))
+    assert runpy.run_path(watchdog.__file__)["_GETTIMEOUT"] == expected
