@@ -16,7 +16,8 @@ Name: pacekeeper
 Version: @VERSION@
 Release: @RELEASE@
 Summary: High-availability cluster manager
-License: Apache-2.0
+# Pacekeeper itself is under Apache-2.0. The other licences are those of the bundled libraries.
+License: Apache-2.0 AND BSD-3-Clause AND EPL-1.0 AND MIT AND MIT-0 AND PSF-2.0
 Group: System Environment/Daemons
 # The bundled libraries are private, and package names differ between distributions.
 AutoReqProv: no
