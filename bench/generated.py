@@ -12,10 +12,6 @@ from typing import Literal
 
 _SEED = 20
 _DEVICE = '<primitive id="fence" class="stonith" type="fence_dummy"/>'
-_QUIET = (
-    '<nvpair id="opt-maintenance" name="maintenance-mode" value="true"/>'
-    '<nvpair id="opt-probes" name="enable-startup-probes" value="false"/>'
-)
 _STICKY = (
     '<rsc_defaults><meta_attributes id="rsc-options">'
     '<nvpair id="rsc-options-stickiness" name="resource-stickiness" value="1000"/></meta_attributes></rsc_defaults>'
@@ -41,19 +37,6 @@ def without(document: str, places: dict[str, str], lost: str) -> str:
         for number, name in enumerate(names, 1)
     )
     return document.partition("<status>")[0] + f"<status>{states}</status></cib>"
-
-
-def quiet(primitives: int, nodes: int) -> str:
-    """Return a CIB for a real cluster, in maintenance mode and without probes or node entries."""
-    made = _plain(primitives, nodes)
-    made.nodes.clear()
-    return made.document("", options=_QUIET)
-
-
-def probed(primitives: int, identity: str, node: str) -> str:
-    """Return a node_state element in which every resource has been probed and found stopped."""
-    histories = "".join(_placed({f"r{number}": "" for number in range(primitives)}, node, 1, digests=False))
-    return f'<node_state id="{identity}">{_lrm(identity, histories)}</node_state>'
 
 
 def mixed(nodes: int, primitives: int, situation: Situation = "idle", *, fencing: bool = False) -> str:
@@ -176,12 +159,12 @@ class _Cluster:
             self._cloned[f"r{number}"] = promotable
             self._resources.append(f'<clone id="cl{number}">{meta}{inside}</clone>')
 
-    def document(self, states: str, *, options: str = "", defaults: str = "") -> str:
+    def document(self, states: str, *, defaults: str = "") -> str:
         """Return the complete CIB with the given status section."""
         return (
             '<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" '
             'have-quorum="1" dc-uuid="1"><configuration><crm_config><cluster_property_set id="cib-bootstrap-options">'
-            f'<nvpair id="opt-fencing" name="stonith-enabled" value="{str(self._fencing).lower()}"/>{options}'
+            f'<nvpair id="opt-fencing" name="stonith-enabled" value="{str(self._fencing).lower()}"/>'
             "</cluster_property_set></crm_config><nodes>"
             + "".join(f'<node id="{number}" uname="{name}"/>' for number, name in enumerate(self.nodes, 1))
             + f"</nodes><resources>{''.join(self._resources)}</resources>"

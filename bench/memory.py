@@ -1,27 +1,16 @@
-"""Measures the memory (PSS) and CPU use of the daemons on an idle node.
+"""Measures the memory (PSS) and CPU use of a node's daemons, without its resources."""
 
-usage: python -m bench.memory [--seconds N]
-
-Two nodes run the example service with heartbeats and recurring monitors. The resources themselves are not counted.
-"""
-
-import argparse
 import os
 import re
 import signal
-import sys
 import time
 from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
-from bench.idle_cluster import NODES, resting
-from bench.pacekeeper_cluster import Ours
-from bench.pacemaker_cluster import Peer, missing, versions
-from bench.reporting import clean_up_on_sigterm, machine, print_line, table
-from lab.namespaces.lab import available
-from lab.namespaces.node import LabError, Node
+from bench.reporting import print_line
+from lab.namespaces.node import Node
 
 CALM_S = 3
 """The delay that lets short-lived startup processes exit."""
@@ -38,45 +27,6 @@ class MemoryUse(msgspec.Struct, frozen=True):
     pss_kib: int
     own_kib: int
     """The private memory, which would be freed if the process exited."""
-
-
-def main() -> int:
-    """Run the benchmark and print its results."""
-    parser = argparse.ArgumentParser(prog="python -m bench.memory", description=__doc__)
-    parser.add_argument("--seconds", type=int, default=20, help="duration of the CPU measurement")
-    options = parser.parse_args()
-    clean_up_on_sigterm()
-    if reason := available():
-        print_line(f"skipped: {reason}")
-        return 0
-    print_line(machine())
-    absent = missing()
-    totals: dict[str, tuple[MemoryUse, float]] = {}
-    try:
-        contestants: list[tuple[str, type[Ours] | type[Peer]]] = [("Pacekeeper", Ours)]
-        if absent:
-            print_line(f"skipped: Pacemaker and Corosync: {absent}")
-        else:
-            contestants.append(("Pacemaker and Corosync", Peer))
-        for title, make in contestants:
-            with resting(make) as lab:
-                for name in NODES:
-                    totals[f"{title}, {name}"] = measure_node(lab[name], f"{title}, {name}", options.seconds)
-    except KeyboardInterrupt:
-        return 130
-    except LabError as error:
-        sys.stderr.write(f"memory: {error}\n")
-        return 1
-    rows = [("all daemons of a node", "PSS MiB", "private MiB", "CPU %")]
-    rows += [
-        (title, f"{held.pss_kib / 1024:.1f}", f"{held.own_kib / 1024:.1f}", f"{percent:.2f}")
-        for title, (held, percent) in totals.items()
-    ]
-    if len(totals) == 2 * len(NODES):
-        ours, theirs = ([held.pss_kib for held, _ in list(totals.values())[half]] for half in (slice(2), slice(2, 4)))
-        rows.append(("Pacekeeper / Pacemaker and Corosync", f"{sum(ours) / sum(theirs):.2f} x", "", ""))
-    print_line("\n" + table(rows) + ("" if absent else versions() + "\n"))
-    return 0
 
 
 def measure_node(node: Node, title: str, seconds: int) -> tuple[MemoryUse, float]:
@@ -129,7 +79,3 @@ def _cpu_ns(pids: list[int]) -> int:
     return sum(
         int(task.read_text().split()[0]) for pid in pids for task in Path(f"/proc/{pid}/task").glob("*/schedstat")
     )
-
-
-if __name__ == "__main__":
-    sys.exit(main())

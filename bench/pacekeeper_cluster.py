@@ -7,7 +7,6 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from bench.pacemaker_cluster import TOKEN_MS, ring_lost_at, write_corosync_conf
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
@@ -77,20 +76,6 @@ class Ours:
             if at >= since_ms:
                 return at
         return None
-
-
-class OursOnCorosync(Ours):
-    """A Pacekeeper cluster on Corosync, with the same corosync.conf as the Pacemaker cluster."""
-
-    def __init__(self, lab: Lab) -> None:
-        """Write the configuration files. The nodes must be off."""
-        super().__init__(lab)
-        lab.write_cluster_files(f"engine corosync\nlogfile {LOG}\ninitdead 5\n", (EXAMPLE / "authkeys").read_text())
-        write_corosync_conf(lab, TOKEN_MS)
-
-    def lost_at(self, name: str, since_ms: int) -> int | None:
-        """Return the first time after `since_ms` at which Corosync logged the loss of a peer."""
-        return ring_lost_at(self.lab[name], since_ms)
 
 
 def ha_cf(names: list[str]) -> str:

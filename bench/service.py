@@ -1,7 +1,6 @@
 """Builds the example web service as CIB XML that both Pacekeeper and Pacemaker accept."""
 
 GROUP = "web"
-RESOURCES = ("address", "disk", "httpd")
 ADDRESS = "172.16.20.100"
 
 OPTIONS = (

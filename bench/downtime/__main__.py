@@ -21,6 +21,7 @@ products:
   pacekeeper              the settings of `crm cluster init`, `fence-setup` and the nginx wizard
   pacekeeper-fast         the same with `--fast-failover`
   pacekeeper-corosync     like pacekeeper, but with `--engine corosync`
+  pacekeeper-equal        on Corosync with the `token` of 5 s that crmsh sets
   pacemaker               the settings of crmsh's `cluster init`; in a pair, the passive node waits 5 s before fencing
   pacemaker-3s            the same with Corosync's default token timeout
   pacemaker-crmsh-delays  like pacemaker, but with the much longer fencing delays that crmsh gives a pair

@@ -12,7 +12,6 @@ from lxml import etree
 
 from bench.downtime.products import GROUP, MONITOR_S, SERVER
 from bench.downtime.results import Outcome, Phases, phases_of_move, split_into_phases
-from bench.failover import CLOSED_PORT
 from bench.service import ADDRESS
 from lab.namespaces.bmcs import Bmc
 from lab.namespaces.node import LabError
@@ -23,6 +22,7 @@ from tests.lab.debian_site import Site
 _NODE_LOST = r"\[peer\.lost |Members left: "
 _NODE_FENCED = r"\[fence\.done |was terminated \(reboot\)"
 _MONITOR_FAILED = rf"\[result\.(failed|unexpected) |Result of monitor operation for {SERVER} .*[Nn]ot running"
+_CLOSED_PORT = 9
 _STABLE_ANSWERS = 50
 """The number of consecutive successful requests that ends a measurement."""
 _REACTION_S = 7
@@ -187,7 +187,7 @@ class Experiment:
     def _serving(self, position: float | None = None) -> Iterator[tuple[str, Recording]]:
         """Yield the active node and a client. With `position`, wait for that fraction of a monitor interval."""
         site, node = self._site, self.prepare()
-        with site.client(ADDRESS, closed_port=CLOSED_PORT) as client:
+        with site.client(ADDRESS, closed_port=_CLOSED_PORT) as client:
             site.do(f"crm_resource --refresh -r {SERVER}")  # Clears the fail count and restarts the monitor.
             due = time.monotonic() + (position or 0) * MONITOR_S
             site.do("crm_resource --wait")

@@ -69,6 +69,7 @@ PRODUCTS: dict[str, Setup] = {
     "pacekeeper": set_up_pacekeeper,
     "pacekeeper-fast": partial(set_up_pacekeeper, init_options="--fast-failover"),
     "pacekeeper-corosync": partial(set_up_pacekeeper, init_options="--engine corosync"),
+    "pacekeeper-equal": partial(set_up_pacekeeper, init_options="--engine corosync --deadtime 5"),
     "pacemaker": set_up_pacemaker,
     "pacemaker-3s": partial(set_up_pacemaker, token_ms=3000),
     "pacemaker-crmsh-delays": partial(set_up_pacemaker, has_crmsh_delays=True),
