@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -11,18 +12,22 @@ from msgspec import Struct
 
 from crmd.client import ClientError
 from ipc import exit_codes
+from ipc.access.secret_masking import masked_text
 from ipc.transport.safe_decoding import from_json
 from manage.actions.node_inspection import inspect_node
 from manage.configuration.working_copy import WorkingCopy
 from ocf import postgresql
 from ocf.agent import Call
 from ocf.postgres import records
-from ocf.postgres.config_text import parse_settings
+from ocf.postgres.config_text import parse_settings, split_entries
 from ocf.postgres.instance import Instance
 from ocf.postgres.preflight import Preflight, check_node
 
 _AT_ONCE = 8
 _DEFAULT_PORT = "5432"
+_HBA_METHOD = re.compile(
+    r"""\s"?(?:trust|reject|scram-sha-256|md5|password|gss|sspi|ident|peer|ldap|radius|cert|pam|bsd|oauth)"?(?!\S)"""
+)
 
 
 class PreflightQuery(Struct, frozen=True):
@@ -121,6 +126,9 @@ def _parameter_problems(copy: WorkingCopy, resource: str) -> Iterator[str]:
         parse_settings(own.get("settings", ""))
     except ValueError as error:
         yield f"settings: {error}"
+    for rule in split_entries(own.get("hba", ""), '"'):
+        if rule.startswith(("host", "local")) and not _HBA_METHOD.search(rule):
+            yield f"hba: '{masked_text(rule)}' has no known authentication method, such as scram-sha-256"
     for element in copy.root.iterfind("resources//primitive[@type='postgresql'][@class='ocf']"):
         if (name := element.get("id", "")) != resource:
             other = _parameters(copy, name)
