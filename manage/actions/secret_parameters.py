@@ -12,13 +12,13 @@ import shlex
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.tree.nvpairs import values_of
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from manage.actions.secrets import Delivery, Secret, other_nodes
 from manage.cib_backend import Backend
+from manage.configuration.secrets_check import stored_parameters
 from manage.configuration.working_copy import WorkingCopy
 
 _TAG = "instance_attributes"
@@ -92,19 +92,6 @@ def copy_secrets(backend: Backend, old: str, new: str, names: list[str]) -> list
             text = f"a different secret '{name}' is stored for '{new}': if it is no longer used, run '{remove}'"
             raise ActionError(exit_codes.EXISTS, text)
     return [store_secret(backend, Secret(new, name), value).delivery for name, value in values.items()]
-
-
-def stored_parameters(copy: WorkingCopy, resource: str) -> list[str]:
-    """Return the parameters that a primitive reads from its secret files, including inherited and referenced ones."""
-    primitive = copy.find(resource)
-    if primitive is None or primitive.tag != "primitive":
-        return []
-    template = copy.find(name) if (name := primitive.get("template")) else None
-    sources = [primitive] if template is None else [primitive, template]
-    # Any set with a rule may apply on some node.
-    ruled = [each.get("id-ref") or each.get("id", "") for source in sources for each in source.iterfind(_TAG)]
-    values = (values_of(sources, _TAG, active=[active]) for active in ruled)
-    return sorted({name for each in values for name, value in each.items() if value == MARK})
 
 
 def _require_own_parameter(backend: Backend, secret: Secret) -> None:

@@ -12,6 +12,7 @@ from manage.common.crm_syntax_errors import LanguageError
 from manage.common.secrets_in_lines import masked_message
 from manage.common.tool_error import Failure
 from manage.configuration.load_objects import update_from_xml
+from manage.configuration.masked_secrets import unmask_all
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.keywords import is_object_word
 from manage.language.line_continuation import line_at, logical_lines
@@ -32,7 +33,14 @@ def load_configuration(copy: WorkingCopy, source: Element, method: str) -> None:
     ours, theirs = copy.root.find("nodes"), source.find("nodes")
     if ours is not None and theirs is not None and not len(theirs):
         source.replace(theirs, clone(ours))  # `replace` keeps the nodes, which `save` may have left out
+    replace_keeping_secrets(copy, source)
+
+
+def replace_keeping_secrets(copy: WorkingCopy, source: Element) -> None:
+    """Replace the whole configuration with `source`, whose masked secrets keep their current values."""
+    previous = copy.root
     copy.replace_configuration(source)
+    unmask_all(copy.document, previous)
 
 
 def configuration_of(data: bytes, name: str) -> Element:

@@ -15,18 +15,13 @@ from manage.configuration.sections import RESOURCES, configuration_in, is_object
 def unmask(element: Element, *known: Element) -> list[str]:
     """Replace the masked secrets of an object with their real values, and return a notice for each.
 
-    The real values are looked up in the documents in `known`, in order.
+    The real values are looked up in the documents in `known`, in order. The commit check reports remaining masks.
     """
-    notices = []
-    for place in own_masks(element):
-        subject = f"{place.name} of {object_id(element)}"
-        if any(_restore(Tree(element), place, element, _previous(root, element)) for root in known):
-            notices.append(f"{subject} was masked in the input and keeps its previous value")
-        elif not place.is_prose:
-            notices.append(
-                f"{subject} is set to {MASK}, the placeholder that 'show' prints for secrets: "
-                "replace it with the real value"
-            )
+    notices = [
+        f"{place.name} of {object_id(element)} was masked in the input and keeps its previous value"
+        for place in own_masks(element)
+        if any(_restore(Tree(element), place, element, _previous(root, element)) for root in known)
+    ]
     _unmask_xml_comments(Tree(element), element, (_previous(root, element) for root in known))
     return notices
 

@@ -16,6 +16,7 @@ from manage.configuration.likely_mistakes import check_likely_mistakes
 from manage.configuration.predicted_actions import format_step, interruptions, steps_of
 from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.running_resource_removal import removed_running_primitives
+from manage.configuration.secrets_check import check_secrets
 from manage.configuration.values_check import INVALID_VALUE, check_values, interrupts_service, tolerate_harmless
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
@@ -41,7 +42,7 @@ class CheckPolicy(Struct, frozen=True):
 def find_problems(
     copy: WorkingCopy, backend: Backend, policy: CheckPolicy, *, since_base: bool, as_live: bool = False
 ) -> list[Report]:
-    """Return the results of `check_resources` and `problems` for a working copy."""
+    """Return the results of `check_resources`, `check_secrets` and `problems` for a working copy."""
     whole = not since_base
     reports = check_resources(copy, backend, whole=whole, as_live=as_live) if policy.agents else []
     if policy.relaxed:
@@ -50,6 +51,7 @@ def find_problems(
         reports = tolerate_harmless(copy, reports)
     if policy.agents and (whole or policy.monitors):
         reports += missing_monitors(copy, whole=whole)
+    reports += check_secrets(copy, backend)
     return problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
 
 

@@ -30,6 +30,7 @@ from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.secrets_check import MASKED, check_secrets
 from manage.configuration.shadow_commit import Replacement, commit_shadow, plan_replacement
 from manage.text_diff import configuration_differences
 
@@ -169,7 +170,13 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if root.find("configuration") is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
     live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
-    if not _confirm(session, plan := plan_replacement(root, live)):
+    plan = plan_replacement(root, live)
+    problems = check_secrets(plan.change, live)
+    if errors := [each for each in problems if each.code == MASKED or (each.severity == "error" and not session.force)]:
+        raise CommandError(f"'{name}' was not written", tuple(each.sentence() for each in errors))
+    for problem in problems:
+        session.warning(problem.sentence())
+    if not _confirm(session, plan):
         raise CommandError(f"'{name}' was not written")
     try:
         written = commit_shadow(root, live, session.force)

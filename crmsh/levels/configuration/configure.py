@@ -37,11 +37,10 @@ if TYPE_CHECKING:
     )
     from crmsh.levels.resources import resource_secrets
     from crmsh.shell import value_completion
-    from manage.actions import secret_parameters
-    from manage.configuration import as_json
+    from manage.configuration import as_json, secrets_check
 else:
     resource_secrets = on_demand("crmsh.levels.resources.resource_secrets")
-    secret_parameters = on_demand("manage.actions.secret_parameters")
+    secrets_check = on_demand("manage.configuration.secrets_check")
     as_json = on_demand("manage.configuration.as_json")
     agent_commands = on_demand("crmsh.levels.configuration.agent_commands")
     configure_apply = on_demand("crmsh.levels.configuration.configure_apply")
@@ -143,7 +142,7 @@ def rename(session: ShellSession, arguments: list[str]) -> None:
     old, new = arguments
     with session.copy.atomic():
         session.copy.rename(old, new, session.force)
-        if names := secret_parameters.stored_parameters(session.copy, new):
+        if names := secrets_check.stored_parameters(session.copy, new):
             resource_secrets.follow_rename(session, old, new, names)
     session.print_notices()
 

@@ -25,6 +25,7 @@ from manage.configuration.default_hints import default_hints
 from manage.configuration.precommit_checks import CheckPolicy, find_problems, stopped_by
 from manage.configuration.predicted_actions import format_step
 from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
+from manage.configuration.secrets_check import MASKED, NOT_STORED
 from manage.configuration.values_check import check_primitive
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.word_splitting import split_words
@@ -64,15 +65,18 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("the configuration has errors")
 
 
-def report_problems(session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None) -> bool:
-    """Print the errors and warnings in the configuration being edited, and return whether there are errors.
+def report_problems(
+    session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None, *, stores_secrets: bool = False
+) -> list[Report]:
+    """Print the errors and warnings in the configuration being edited, and return the errors.
 
     With `since_base`, problems that existed before the pending changes are downgraded: errors are printed as warnings,
-    and warnings are omitted.
+    and warnings are omitted. With `stores_secrets`, the caller stores the missing secrets before it commits.
     """
     asks_agents = not since_base or session.backend.live or session.interactive
     policy = check_policy(session, asks_agents=asks_agents)
     found = find_problems(copy or session.copy, session.backend, policy, since_base=since_base)
+    found = [each for each in found if not (stores_secrets and each.code == NOT_STORED)]
     if session.interactive or (session.atomic and since_base):  # released scripts may commit an ordering loop
         found = [replace(each, severity="error") if each.code == "constraint.loop" else each for each in found]
     if not since_base:
@@ -82,7 +86,7 @@ def report_problems(session: ShellSession, since_base: bool = False, copy: Worki
             session.error(report.sentence())
         else:
             session.warning(report.sentence())
-    return any(report.severity == "error" for report in found)
+    return [report for report in found if report.severity == "error"]
 
 
 def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPolicy:
@@ -182,6 +186,9 @@ def _check(session: ShellSession, change: WorkingCopy, force: bool) -> None:
     """Print the problems of a change. Raises CommandError for errors, unless the user overrides them."""
     failed = session.failed
     errors = report_problems(session, since_base=True, copy=change)
+    if any(each.code == MASKED for each in errors):
+        session.copy.note_refusal()
+        raise CommandError("not committed: replace the masks with the real values")
     if errors and not force and not session.confirm("Do you still want to commit?"):
         raise _refusal(session, "fix the errors")
     if errors and force:

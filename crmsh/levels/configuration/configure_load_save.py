@@ -20,7 +20,13 @@ from manage.common.text_files import is_xml, piped, text_of
 from manage.common.tool_error import Failure
 from manage.configuration.declared_file import DeclaredFile
 from manage.configuration.from_json import is_json
-from manage.configuration.load_files import configuration_of, load_configuration, load_xml, parse_text
+from manage.configuration.load_files import (
+    configuration_of,
+    load_configuration,
+    load_xml,
+    parse_text,
+    replace_keeping_secrets,
+)
 from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.show import changed_objects, in_document_order, select, xml_of
@@ -146,7 +152,7 @@ def _apply_edited_text(session: ShellSession, arguments: list[str], text: str) -
         if len(arguments) > 1:
             update_from_xml(session.copy, source, select(session.copy, arguments[1:]))
         else:
-            session.copy.replace_configuration(source)
+            replace_keeping_secrets(session.copy, source)
         session.print_notices()
         return
     entries = parse_text(text, "the edited text")

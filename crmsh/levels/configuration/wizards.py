@@ -119,7 +119,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
         _, text = prepare(session, wizard, named_values(arguments[1:]))
         if not session.json:
             session.out(text)
-        errors = report_problems(session, since_base=True)
+        errors = report_problems(session, since_base=True, stores_secrets=True)
         if session.json:
             session.report(generated_configuration(session))
         else:
@@ -149,7 +149,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     given = _ask_for_missing(session, wizard, named_values(words))
     try:
         filled, text = prepare(session, wizard, given, force=force)
-        if report_problems(session, since_base=True) and not force:
+        if report_problems(session, since_base=True, stores_secrets=True) and not force:
             raise CommandError("nothing was configured: fix the errors, or use force to commit despite them")
         if session.interactive and not session.dry_run:
             session.out(f"{text}{_effects(session)}")
@@ -242,7 +242,7 @@ def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     step = {"shortdesc": "Configure cluster resources"}
     try:
         filled, text = prepare(session, wizard, given)
-        if report_problems(session, since_base=True):
+        if report_problems(session, since_base=True, stores_secrets=True):
             raise CommandError("this configuration has errors")
         if request[0] == "verify":
             return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": text}]

@@ -224,7 +224,7 @@ def test_one_of_two_similar_webhooks_is_not_guessed(tmp_path):
     assert (shown.count(f"https://chat.example/{MASK}"), "ann@example.org" in shown) == (2, True)
     (tmp_path / "one").write_text(f'alert hook /bin/true to "https://chat.example/{MASK}"')
     ran = run(path, f"configure load update {tmp_path}/one")
-    assert "recipient of hook is set to" in ran.err
+    assert (ran.failed, "recipient is masked as" in ran.err) == (True, True)
 
 
 def test_a_webhook_in_an_interrupted_edit_is_masked_and_restored(tmp_path, monkeypatch):

@@ -336,7 +336,7 @@ def test_loading_masked_show_output_preserves_secrets(cib: Path, tmp_path: Path)
         ran = run(cib, f"configure load {method} {text}")
         assert 'name="passwd" value="geheim"' in ran.cib
         assert "passwd of p was masked in the input and keeps its previous value" in ran.err
-        assert "passwd of web is set to ******" in ran.err
+        assert ("passwd is masked as ******" in ran.err) == (method == "update")  # Later loads change nothing.
 
 
 def test_rejected_edit_is_saved_to_a_file(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
