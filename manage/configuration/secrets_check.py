@@ -20,7 +20,6 @@ from manage.configuration.sections import configuration_in, kind_of, object_id, 
 from manage.configuration.working_copy import WorkingCopy
 
 MASKED = "secret.masked"
-"""The code of a mask that must not be committed, even with force."""
 NOT_STORED = "secret.not-stored"
 _MASKED_PASSWORD = "secret.masked-password"
 _TAG = "instance_attributes"

@@ -30,7 +30,7 @@ from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.secrets_check import MASKED, check_secrets
+from manage.configuration.secrets_check import check_secrets
 from manage.configuration.shadow_commit import Replacement, commit_shadow, plan_replacement
 from manage.text_diff import configuration_differences
 
@@ -172,7 +172,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
     plan = plan_replacement(root, live)
     problems = check_secrets(plan.change, live)
-    if errors := [each for each in problems if each.code == MASKED or (each.severity == "error" and not session.force)]:
+    if not session.force and (errors := [each for each in problems if each.severity == "error"]):
         raise CommandError(f"'{name}' was not written", tuple(each.sentence() for each in errors))
     for problem in problems:
         session.warning(problem.sentence())

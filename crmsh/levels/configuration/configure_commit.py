@@ -25,7 +25,7 @@ from manage.configuration.default_hints import default_hints
 from manage.configuration.precommit_checks import CheckPolicy, find_problems, stopped_by
 from manage.configuration.predicted_actions import format_step
 from manage.configuration.running_resource_removal import predict_removal, removed_running_primitives
-from manage.configuration.secrets_check import MASKED, NOT_STORED
+from manage.configuration.secrets_check import NOT_STORED
 from manage.configuration.values_check import check_primitive
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.word_splitting import split_words
@@ -67,8 +67,8 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 
 def report_problems(
     session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None, *, stores_secrets: bool = False
-) -> list[Report]:
-    """Print the errors and warnings in the configuration being edited, and return the errors.
+) -> bool:
+    """Print the errors and warnings in the configuration being edited, and return whether there are errors.
 
     With `since_base`, problems that existed before the pending changes are downgraded: errors are printed as warnings,
     and warnings are omitted. With `stores_secrets`, the caller stores the missing secrets before it commits.
@@ -86,7 +86,7 @@ def report_problems(
             session.error(report.sentence())
         else:
             session.warning(report.sentence())
-    return [report for report in found if report.severity == "error"]
+    return any(report.severity == "error" for report in found)
 
 
 def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPolicy:
@@ -186,9 +186,6 @@ def _check(session: ShellSession, change: WorkingCopy, force: bool) -> None:
     """Print the problems of a change. Raises CommandError for errors, unless the user overrides them."""
     failed = session.failed
     errors = report_problems(session, since_base=True, copy=change)
-    if any(each.code == MASKED for each in errors):
-        session.copy.note_refusal()
-        raise CommandError("not committed: replace the masks with the real values")
     if errors and not force and not session.confirm("Do you still want to commit?"):
         raise _refusal(session, "fix the errors")
     if errors and force:

@@ -78,13 +78,22 @@ def test_an_unmasked_export_keeps_its_values_in_another_cluster(cib, how, load):
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize("how", MASKED_EXPORTS)
 @pytest.mark.parametrize("line", [TOKEN, WEBHOOK])
-def test_a_masked_token_or_url_is_rejected_in_another_cluster_even_with_force(cib, line, how, load):
+def test_a_masked_token_or_url_is_rejected_in_another_cluster(cib, line, how, load):
     run(cib, f"configure {line}")
     file = export(cib, how)
     cib.write_text(TWO_NODES)
-    ran = run(cib, f"configure {load} {file}", force=True)
+    ran = run(cib, f"configure {load} {file}")
     assert (ran.failed, ran.cib) == (True, TWO_NODES)
     assert "is masked as ******, and the cluster has no previous value" in ran.err
+
+
+def test_force_restores_the_services_of_an_export_with_a_masked_url(cib):
+    run(cib, "configure primitive app Dummy", f"configure {WEBHOOK}")
+    file = export(cib, "show")
+    cib.write_text(TWO_NODES)
+    ran = run(cib, f"configure load replace {file}", force=True)
+    assert 'id="app"' in ran.cib
+    assert "recipient is masked as ******" in ran.err
 
 
 @pytest.mark.parametrize("method", ["update", "replace", "push"])
