@@ -12,7 +12,6 @@ and power cuts, with times in seconds since the host booted.
 
 import contextlib
 import os
-import resource
 import select
 import shutil
 import signal
@@ -33,8 +32,9 @@ from lab.namespaces import corosync
 from lab.namespaces.diagnostics import collect_diagnostics
 from lab.namespaces.fencing import POWER_DROP_S, REBOOT_PAUSE_S, NoAnswer, PowerSwitch
 from lab.namespaces.network import Bridge
-from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node, WaitTimeout
+from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node
 from lab.namespaces.parent_pipe import Lifeline
+from lab.namespaces.waiting import wait_for
 
 NETWORK = "172.16.20."
 FIRST_NODE = 31
@@ -48,9 +48,6 @@ DISK = "disk"
 AGENTS = Path(__file__).parent / "agents"
 POLL_S = 0.01
 IDLE_POLL_S = 0.2
-POLL_CPU_SHARE = 0.05
-"""The share of one CPU that a long wait may spend on its condition."""
-BACKOFF_MAX_S = 1.5
 
 
 def available() -> str:
@@ -463,19 +460,11 @@ class Lab:
     def wait_for(self, what: str, condition: Callable[[], bool], timeout_s: float = HANGS_S) -> float:
         """Poll until a condition is true and return the elapsed seconds. Raises `WaitTimeout`.
 
-        A slow condition is polled less often, to leave CPU time for the cluster. For a condition that needs much
-        CPU time, the pause also grows to a fifth of the time waited so far.
+        A slow condition is polled less often. The error includes the end of each node's log.
         """
-        start = looked = time.monotonic()
-        used = _cpu_seconds()
+        start = time.monotonic()
         try:
-            while not condition():
-                now = time.monotonic()
-                if now - start > timeout_s:
-                    raise WaitTimeout(f"timed out after {timeout_s:.0f} s waiting for this condition: {what}")
-                backoff = min((_cpu_seconds() - used) / POLL_CPU_SHARE, (now - start) / 5, BACKOFF_MAX_S)
-                time.sleep(max(POLL_S, now - looked, backoff))
-                looked, used = time.monotonic(), _cpu_seconds()
+            wait_for(what, condition, timeout_s, pause_s=POLL_S, backs_off=True)
         except BaseException as error:  # Includes the timeout of the whole test.
             error.add_note(f"waited for: {what}\n{collect_diagnostics(self.nodes.values(), self.journal)}")
             raise
@@ -498,12 +487,6 @@ def detach_disks(directory: Path) -> None:
 def boottime() -> float:
     """Return the seconds since the host booted (CLOCK_BOOTTIME), as used in the journal."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
-
-
-def _cpu_seconds() -> float:
-    """Return the CPU time of this thread and of all finished child processes."""
-    children = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return time.thread_time() + children.ru_utime + children.ru_stime
 
 
 def _start_switch(lifeline: Lifeline) -> int:

@@ -1,0 +1,45 @@
+"""The polling loop of the lab and the tests."""
+
+import resource
+import time
+from collections.abc import Callable
+from typing import TypeVar
+
+from lab.namespaces.node import HANGS_S, WaitTimeout
+
+POLL_CPU_SHARE = 0.05
+"""The share of one CPU that a long wait may spend on its condition."""
+BACKOFF_MAX_S = 1.5
+
+T = TypeVar("T")
+
+
+def wait_for(
+    what: str,
+    condition: Callable[[], T | None],
+    timeout_s: float = HANGS_S,
+    *,
+    pause_s: float = 0.02,
+    backs_off: bool = False,
+) -> T:
+    """Poll until `condition` returns a true value, and return that value. Raises `WaitTimeout`.
+
+    With `backs_off`, a slow condition is polled less often, to leave CPU time for the cluster. For a condition that
+    needs much CPU time, the pause also grows to a fifth of the time waited so far.
+    """
+    start = polled = time.monotonic()
+    used = _cpu_seconds()
+    while not (found := condition()):
+        now = time.monotonic()
+        if now - start > timeout_s:
+            raise WaitTimeout(f"timed out after {timeout_s:.0f} s waiting for this condition: {what}")
+        backoff = min((_cpu_seconds() - used) / POLL_CPU_SHARE, (now - start) / 5, BACKOFF_MAX_S)
+        time.sleep(max(pause_s, now - polled, backoff) if backs_off else pause_s)
+        polled, used = time.monotonic(), _cpu_seconds()
+    return found
+
+
+def _cpu_seconds() -> float:
+    """Return the CPU time of this thread and of all finished child processes."""
+    children = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return time.thread_time() + children.ru_utime + children.ru_stime
