@@ -4,9 +4,7 @@ import re
 import shutil
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -15,11 +13,12 @@ import pytest
 from lab.namespaces.lab import PREFIX
 from lab.namespaces.node import LabError
 from lab.namespaces.systemd_node import SystemdNode
+from lab.namespaces.waiting import wait_for
 from tests.lab import debian_site
+from tests.lab.plain_site import PlainSite
 from tests.lab.qemu.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine, Hub
 from tests.lab.qemu.power import PowerStrip
 from tests.lab.qemu.system import provide, unavailable
-from tests.manual import Block
 from tests.run import ROOT
 
 _POLL_S = 10
@@ -41,54 +40,39 @@ _NOT_NEEDED = (
 )  # fmt: skip
 
 
-class EmulatedSite:
+class EmulatedSite(PlainSite):
     """Nodes node1, node2 and so on, with addresses from 192.0.2.1, and optionally a machine named `client`.
 
-    Each node has a watchdog and root ssh access to the others. The agent `fence_emulated` controls `power`.
+    Each node has a watchdog and root ssh access to the others. The agent `fence_emulated` controls `power`. There is no
+    `lab`, so only the methods that run shell commands and wait are available.
     """
+
+    _STATUS = "crm_mon -1rf; journalctl -n 60 --no-pager"
 
     def __init__(self, machines: Sequence[EmulatedMachine], power: PowerStrip) -> None:
         self.power = power
         self._machines = {machine.name: machine for machine in machines}
-        self.names = [name for name in self._machines if name != "client"]
+
+    @property
+    def names(self) -> list[str]:
+        return [name for name in self._machines if name != "client"]
 
     def __getitem__(self, name: str) -> EmulatedMachine:
         return self._machines[name]
 
-    def do(self, what: str | Block, on: str, stdin: str = "") -> str:
-        """Run a script as root and return its combined output. Every command must succeed."""
-        script = what if isinstance(what, str) else "\n".join(what.commands)
-        done = self[on].run(f"exec 2>&1; set -e\n{script}", stdin)
-        assert done.returncode == 0, f"{on}: {script}\n{done.stdout}"
+    def _run(self, script: str, on: str, stdin: str, *, check: bool) -> str:
+        done = self._node(on).run(script, stdin)
+        assert not check or done.returncode == 0, f"{on}: {script}\n{done.stdout}{done.stderr}"
         return done.stdout
 
-    def everywhere(self, what: str | Block, names: Sequence[str] = ()) -> list[str]:
-        """Run `do` in parallel on the given nodes, or on all nodes."""
-        with ThreadPoolExecutor() as pool:
-            return list(pool.map(lambda name: self.do(what, name), names or self.names))
+    def _poll(self, what: str, holds: Callable[[], object]) -> None:
+        wait_for(what, holds, SLOW_S, pause_s=_POLL_S)
 
-    def ask(self, line: str, on: str) -> str:
-        """Run a command and return its combined output, ignoring the exit code."""
-        return self[on].run(f"exec 2>&1\n{line}").stdout
-
-    def wait(self, what: str, holds: Callable[[], object], on: str) -> None:
-        """Wait for a condition. On timeout, the error includes the status and journal of node `on`."""
-        deadline = time.monotonic() + SLOW_S
-        while not holds():
-            assert time.monotonic() < deadline, f"still not: {what}\n" + self.ask(
-                "crm_mon -1rf; journalctl -n 60 --no-pager", on
-            )
-            time.sleep(_POLL_S)
-
-    def says(self, line: str, *words: str, on: str) -> None:
-        """Wait until a command's output contains all of `words`."""
-        self.wait(f"'{line}' says {words}", lambda: all(map(self.ask(line, on).__contains__, words)), on)
-
-    def wait_online(self, on: str) -> None:
-        """Wait until all nodes are online."""
+    def wait_online(self, *names: str, on: str = "") -> None:
+        """Wait until all nodes have booted, and the given nodes or all nodes are online."""
         self.everywhere("until [ -S /run/systemd/private ]; do sleep 1; done")
         self.everywhere("systemctl start multi-user.target")  # waits for the boot without polling
-        self.says("crm_mon -1", f"Online: [ {' '.join(self.names)} ]", on=on)
+        super().wait_online(*names, on=on)
 
 
 @contextmanager

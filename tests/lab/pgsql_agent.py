@@ -42,9 +42,9 @@ order ip-until-demoted 0: dbs:demote ip:stop symmetrical=false
 """
 
 
-def set_up_pgsql(site: Site) -> None:
+def set_up_pgsql(site: PlainSite) -> None:
     """Create the resources db, dbs and ip on all nodes."""
-    if not isinstance(site, PlainSite):
+    if isinstance(site, Site):
         site.says("pg_lsclusters", "online")
         site.everywhere(block("postgresql.md", "and disable its service"))
     site.everywhere(_PREPARE)

@@ -11,7 +11,7 @@ from lab.namespaces.systemd_node import unavailable
 from lab.postgresql.cluster import Database, cluster, missing
 from lab.single_node import Machine, wait_for
 from tests.lab import released
-from tests.lab.remote_nodes.test_remote_nodes import Site
+from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
 needs_nginx = pytest.mark.skipif(not os.path.exists("/usr/sbin/nginx"), reason="nginx is not installed")
@@ -144,7 +144,7 @@ def job_on_remote_node(site):
 @pytest.mark.long(seconds=25, watches=WATCHES)
 @pytest.mark.both_engines(seconds=25)
 def test_remote_node_opt_out_and_executor_restart():
-    with Lab.create(["node1", "node2"]) as lab, closing((site := Site(lab)).cluster):
+    with Lab.create(["node1", "node2"]) as lab, closing((site := RemoteCluster(lab)).cluster):
         job = job_on_remote_node(site)
         pid = job.watched_pid()
         site.here("crm -w resource meta jobs set immediate-monitor false")
@@ -162,7 +162,7 @@ def test_released_nodes_monitor_at_the_interval(old, tmp_path):
         commands = released.make(tmp_path, released.RELEASES[3])
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with Lab.create(["node1", "node2"]) as lab, closing((site := Site(lab)).cluster):
+    with Lab.create(["node1", "node2"]) as lab, closing((site := RemoteCluster(lab)).cluster):
         for name in old:
             lab[name].commands = commands
         job = job_on_remote_node(site)

@@ -16,7 +16,7 @@ DIRECTORIES = {"cib": STATE, "log": LOG, "run": RUN}
 MARKER = "/dev/shm/Logged-svc"
 
 
-class Site:
+class BadDiskCluster:
     """Two members and the service svc, whose agent logs as upstream agents do but needs none of the directories."""
 
     def __init__(self, cluster, kind, bad, home):
@@ -72,7 +72,7 @@ EMPTY = (
 @pytest.mark.parametrize("setup", ["heartbeat", "corosync", "remote"])
 def test_service_recovers_and_health_names_the_disk(make_cluster, setup, kind, condition, role):
     bad, engine = ("remote", None) if setup == "remote" else ("node1", setup)
-    site = Site(make_cluster(2, start=False, engine=engine), kind, bad, bad if role == "active" else "node2")
+    site = BadDiskCluster(make_cluster(2, start=False, engine=engine), kind, bad, bad if role == "active" else "node2")
     lab = site.lab
     executor = lab[bad].daemon_pids("lrmd")[0]
     with site.disk.fault(condition):
@@ -96,7 +96,7 @@ def test_service_recovers_and_health_names_the_disk(make_cluster, setup, kind, c
 
 
 def test_change_is_not_acknowledged_while_a_required_disk_is_stalled(make_cluster):
-    site = Site(make_cluster(2, start=False), "cib", "node1", "node1")
+    site = BadDiskCluster(make_cluster(2, start=False), "cib", "node1", "node1")
     with site.disk.fault("stalled"):
         assert site.lab["node2"].run(["crm", "configure", "property", "batch-limit=7"], check=False).returncode
     assert site.runs_on("node1")
@@ -105,7 +105,7 @@ def test_change_is_not_acknowledged_while_a_required_disk_is_stalled(make_cluste
 
 @pytest.mark.parametrize(("kind", "condition"), [("run", "full"), ("log", "read-only"), ("cib", "read-only")])
 def test_restarted_daemons_find_a_service_that_started_during_the_fault(make_cluster, kind, condition):
-    site = Site(make_cluster(2, start=False), kind, "node1", "node2")
+    site = BadDiskCluster(make_cluster(2, start=False), kind, "node1", "node2")
     lab = site.lab
     standby = ["crm_attribute", "-N", "node2", "-l", "reboot", "-n", "standby", "-v"]
     with site.disk.fault(condition):

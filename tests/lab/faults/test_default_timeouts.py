@@ -7,8 +7,7 @@ import pytest
 from heartbeat.config.initial_timeouts import TOLERATED_FAULT_MS
 from lab.namespaces.journal import read
 from lab.namespaces.lab import Lab, available
-from tests.lab.bare_site import BareSite
-from tests.lab.debian_site import join_line
+from tests.lab.plain_site import PlainSite, join_line
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(available()), reason="needs root and namespaces")]
 FAULT_S = TOLERATED_FAULT_MS / 1000
@@ -20,9 +19,11 @@ AFTERMATH_S = 20
 @pytest.mark.both_engines(seconds=255)
 def test_brief_faults_and_a_late_node_cause_no_fencing() -> None:
     with Lab.create(["n1", "n2", "n3"]) as lab:
-        site = BareSite(lab)
+        site = PlainSite(lab)
         lab.boot()
-        assert "--fast-failover" in site.do(f"crm cluster init -y --engine {lab.engine}; crm cluster add --withdraw")
+        assert "--fast-failover" in site.transcript(
+            f"crm cluster init -y --engine {lab.engine}; crm cluster add --withdraw"
+        )
         for name in site.names[1:]:
             site.do(f"{join_line(site.do('crm cluster add'))} -y", name)
         site.wait_online()

@@ -22,7 +22,8 @@ from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import CLIENT_ADDRESS, boottime
 from lab.namespaces.networkd_node import SECOND_NETWORK, NetworkdNode
 from lab.namespaces.recovery_checks import ALARMS
-from tests.lab.debian_site import Site, join_line, machines
+from tests.lab.debian_site import Site, machines
+from tests.lab.plain_site import join_line
 from tests.seeds import BULK, first_seed
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(0)]

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.debian_site import DEADTIME_S, Site, cluster, join_line, machines
+from tests.lab.debian_site import Site, cluster, machines
+from tests.lab.plain_site import DEADTIME_S, join_line
 from tests.manual import block
 
 pytestmark = [

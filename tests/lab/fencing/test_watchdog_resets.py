@@ -17,7 +17,7 @@ def prepare(site: Site) -> None:
 
 def test_isolated_node_is_reset_before_failover() -> None:
     with emulated(3, before=prepare) as site:
-        site.wait_online("node2")
+        site.wait_online(on="node2")
         site.do(block("sbd.md", "Then enable watchdog fencing"), "node2")
         for name in site.names:
             site.says("heartbeat status", "armed, and resets this node when the node is cut off", on=name)
@@ -27,5 +27,5 @@ def test_isolated_node_is_reset_before_failover() -> None:
         assert "softdog: Initiating system reboot" in site["node1"].console()
         site["node1"].plug()
         site["node1"].wait_boot(2)
-        site.wait_online("node2")
+        site.wait_online(on="node2")
         assert [site[name].boots for name in site.names] == [2, 1, 1]

@@ -11,9 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.debian_site import DEADTIME_S, Site, machines
+from tests.lab.debian_site import Site, machines
 from tests.lab.diagnosis import NO_FIREWALL, assert_identified, firewall
 from tests.lab.health.test_health_diagnosis_on_debian import DATA, DATABASE, DISK, SETTINGS
+from tests.lab.plain_site import DEADTIME_S
 
 pytestmark = [
     pytest.mark.lab,

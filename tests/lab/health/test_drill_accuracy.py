@@ -83,7 +83,7 @@ SITES = {
 }  # fmt: skip
 
 
-class Site:
+class DrillCluster:
     """One cluster, for one configuration after the other."""
 
     def __init__(self, lab, *, remote):
@@ -226,7 +226,7 @@ def test_each_node_loss_has_the_predicted_placement_and_downtime(name):
     count, configurations = SITES[name]
     wrong = []
     with Lab.create([f"node{number}" for number in range(1, count + 1)]) as lab:
-        site = Site(lab, remote=name == "remote")
+        site = DrillCluster(lab, remote=name == "remote")
         for title, lines in configurations.items():
             site.configure(lines)
             assert any(site.serving().values()), title

@@ -8,7 +8,8 @@ from pathlib import Path
 import pexpect
 import pytest
 
-from tests.lab.debian_site import cluster, join_line
+from tests.lab.debian_site import cluster
+from tests.lab.plain_site import join_line
 
 pytestmark = [
     pytest.mark.lab,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.lab.bare_site import BareSite, machines
+from tests.lab.plain_site import PlainSite, plain_machines
 from tests.manual import block
 
 PAGES = ("troubleshooting", "health", "incidents", "logging", "drill", "keys", "live-migration")
@@ -20,16 +20,16 @@ LOG = "/var/log/pacekeeper/ha-log"
 
 @pytest.mark.long(seconds=90, watches=tuple(f"docs/user/{page}.md" for page in PAGES))
 def test_diagnostic_and_recovery_commands_work() -> None:
-    with machines(3) as site:
-        site.form()
+    with plain_machines(3) as site:
+        site.form(fencing=False)
         site.do("crm -w configure load update -", stdin=CONFIGURATION.format(lab=site.lab.directory))
-        site.wait_running("db", "n1")
+        site.wait_running_on("db", "n1")
         diagnose(site)
         migrate(site)
         recover(site)
 
 
-def diagnose(site: BareSite) -> None:
+def diagnose(site: PlainSite) -> None:
     # These commands report findings through their exit status, and a lab node has some, such as a single link.
     for example, expected in (
         (block("troubleshooting.md", "Start with these commands"), "Migration Summary"),
@@ -42,7 +42,7 @@ def diagnose(site: BareSite) -> None:
         assert "Traceback" not in output, output
         assert "usage:" not in output.lower(), output
 
-    dc = site.do("crmadmin -D -q").strip()
+    dc = site.transcript("crmadmin -D -q").strip()
     for example, expected in (
         (block("incidents.md", "# Incidents, downtime"), "Downtime"),
         (block("troubleshooting.md", "## A resource does not start"), "No failed operations"),
@@ -54,28 +54,28 @@ def diagnose(site: BareSite) -> None:
         (block("troubleshooting.md", "## The configuration is rejected"), ""),
         (block("troubleshooting.md", "List the conflicting copies"), "n3: done"),
     ):
-        assert expected in site.do(example.text, dc)
+        assert expected in site.transcript(example.text, dc)
 
     site.do(block("troubleshooting.md", "## Collecting a report").replacing({"/tmp": "/run"}).text)
     assert "analysis.txt" in site.do("tar tf /run/outage.tar.bz2")
 
 
-def migrate(site: BareSite) -> None:
+def migrate(site: PlainSite) -> None:
     site.do(f"mv {LOG} {LOG}.1\n" + block("logging.md", "## Log rotation").text)
     site.do(block("live-migration.md", "Enable live migration for the resource").text)
-    site.wait_running("vm", "n2")
+    site.wait_running_on("vm", "n2")
     site.says(f"cat {LOG}", "migrate_to")
     site.do(block("live-migration.md", "or disable live migration").text)
     site.do(block("live-migration.md", "Then probe the remaining nodes").text)
-    site.wait_running("vm", "n2")
+    site.wait_running_on("vm", "n2")
 
 
-def recover(site: BareSite) -> None:
+def recover(site: PlainSite) -> None:
     site.do("crm -w resource stop db")
     site.do(block("troubleshooting.md", "### Running an agent by hand").text)
     site.do(block("troubleshooting.md", "Afterwards, stop the resource").text)
     site.do("cibadmin -Q >/var/lib/pacekeeper/cib/kept-3.xml; crm -w resource start db")
-    assert "Stopped" in site.do(block("troubleshooting.md", "import it as a shadow CIB").text)
+    assert "Stopped" in site.transcript(block("troubleshooting.md", "import it as a shadow CIB").text)
 
     site.do("crm -w resource stop fence-n1")
     site.do(block("keys.md", "## Resource secrets").text, stdin="hunter2\n")
@@ -85,8 +85,8 @@ def recover(site: BareSite) -> None:
     site.lab.power_cut("n3")
     site.says("crm_mon -1; crm_resource --locate -r db", "WITHOUT quorum", "NOT running")
     site.do(block("troubleshooting.md", "### Running without quorum").text)
-    site.wait_running("db", "n1")
+    site.wait_running_on("db", "n1")
     site.do("heartbeat start", "n2")
     site.says("crm_mon -1", "partition with quorum", "Online: [ n1 n2 ]")
     site.do(block("troubleshooting.md", "Restore the policy").text)
-    assert "no-quorum-policy=stop" in site.do("crm configure show")
+    assert "no-quorum-policy=stop" in site.transcript("crm configure show")

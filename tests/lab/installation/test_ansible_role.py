@@ -5,7 +5,8 @@ import re
 import pytest
 
 from tests.lab import debian_13
-from tests.lab.debian_site import DEADTIME_S, Site, machines
+from tests.lab.debian_site import Site, machines
+from tests.lab.plain_site import DEADTIME_S
 from tests.manual import block
 
 WATCHED = (

@@ -5,11 +5,11 @@ import shutil
 import pytest
 
 from lab.namespaces import corosync
-from tests.lab import bare_site
 from tests.lab.conftest import KEYS
-from tests.lab.debian_site import DEADTIME_S, join_line, machines
+from tests.lab.debian_site import machines
 from tests.lab.fencing import test_sbd_setup
 from tests.lab.migration import test_adoption_on_corosync
+from tests.lab.plain_site import DEADTIME_S, join_line, plain_machines
 
 pytestmark = pytest.mark.long(seconds=90, watches=("ipc/system/node_name.py", "heartbeat/node_name_checks.py"))
 NEEDS_COROSYNC = pytest.mark.skipif(bool(corosync.missing()), reason=corosync.missing())
@@ -17,7 +17,7 @@ NEEDS_COROSYNC = pytest.mark.skipif(bool(corosync.missing()), reason=corosync.mi
 
 @pytest.mark.parametrize("engine", ["heartbeat", pytest.param("corosync", marks=NEEDS_COROSYNC)])
 def test_a_node_that_was_set_up_by_hand_survives_a_new_host_name(engine):
-    with bare_site.machines(2) as site:
+    with plain_machines(2) as site:
         site.lab.engine = engine
         site.lab.write_cluster_files(f"bcast eth0\ndeadtime {DEADTIME_S}\nkeepalive 500ms\nnode n1 n2\n", KEYS)
         site.lab.start()
@@ -27,7 +27,7 @@ def test_a_node_that_was_set_up_by_hand_survives_a_new_host_name(engine):
         assert "the name of another node" in site.ask("hostname n2; heartbeat start")
         site.do("hostname localhost; heartbeat start")
         site.wait_online()
-        assert site.do("crm_node -n; pacekeeper node-name") == "n1\nn1\n"
+        assert site.transcript("crm_node -n; pacekeeper node-name") == "n1\nn1\n"
         site.lab["n1"].stop()
         site.do("rm /var/lib/pacekeeper/node-name; crm cluster restore -y /etc/saved.tar.gz --node-name n1")
         site.wait_online()

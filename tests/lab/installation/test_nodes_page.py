@@ -2,8 +2,9 @@
 
 import pytest
 
-from tests.lab.debian_site import Site, cluster, join_line
+from tests.lab.debian_site import Site, cluster
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
+from tests.lab.plain_site import join_line
 from tests.manual import block
 
 WATCHED = (

@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.lab import debian_package
-from tests.lab.debian_site import Site, join_line, machines
+from tests.lab.debian_site import Site, machines
 from tests.lab.manual_service import ADDRESS, give_service, install_by_apt, serves, survives_a_power_cut_and_a_reboot
+from tests.lab.plain_site import join_line
 from tests.manual import Block, block, inline
 from tests.run import ROOT
 from tests.seeds import FULL

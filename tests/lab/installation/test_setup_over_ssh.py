@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lab.debian_site import DEADTIME_S, machines
+from tests.lab.debian_site import machines
+from tests.lab.plain_site import DEADTIME_S
 from tests.lab.stack.test_corosync_commands import refused
 from tests.manual import block
 

@@ -17,7 +17,8 @@ import pytest
 from lab.namespaces.bmcs import missing, simulated_bmcs
 from lab.namespaces.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
-from tests.lab.debian_site import Site, join_line, machines
+from tests.lab.debian_site import Site, machines
+from tests.lab.plain_site import join_line
 from tests.manual import Block, block, blocks
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]

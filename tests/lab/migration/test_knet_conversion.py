@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.lab.debian_site import DEADTIME_S, machines
+from tests.lab.debian_site import machines
+from tests.lab.plain_site import DEADTIME_S
 from tests.manual import block
 
 pytestmark = pytest.mark.lab

@@ -59,10 +59,10 @@ def answers(site: EmulatedSite, *ports: str, by: str) -> None:
 
 def test_active_balancer_distributes_clients_over_healthy_real_servers() -> None:
     with emulated(2, packages=["keepalived", "ipvsadm"], client=True) as site:
-        site.wait_online("node1")
+        site.wait_online(on="node1")
         site.everywhere(ROUTING)
         site.do(SERVERS, "client")
-        assert "WARNING" not in site.do("crm configure import - -y", "node1", stdin=BALANCER)
+        assert "WARNING" not in site.transcript("crm configure import - -y", "node1", stdin=BALANCER)
         answers(site, "8001", "8002", by="node1")
         assert "192.0.2.10" not in site.ask("ipvsadm -Ln", "node2")
         assert site.ask("pgrep --count --exact keepalived", "node1") == "2\n"  # no process for VRRP

@@ -9,7 +9,7 @@ from lab.namespaces.lab import Lab, available
 from lab.namespaces.systemd_node import unavailable
 from lab.single_node import Machine
 from tests.lab import containers, released
-from tests.lab.remote_nodes.test_remote_nodes import Site
+from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(available()), reason=available() or "-")]
 
@@ -75,7 +75,7 @@ def failures(site):
 @pytest.mark.long(seconds=50, watches=WATCHES)
 @pytest.mark.both_engines(seconds=50)
 def test_members_and_a_remote_node():
-    with Lab.create(["node1", "node2"]) as lab, closing((site := Site(lab)).cluster):
+    with Lab.create(["node1", "node2"]) as lab, closing((site := RemoteCluster(lab)).cluster):
         site.begin(fencing=True)
         node = lab["node1"]
         install_agent(lab)
@@ -121,7 +121,7 @@ def test_released_nodes(old, tmp_path):
         commands = released.make(tmp_path, released.RELEASES[2])
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with Lab.create(["node1", "node2"]) as lab, closing((site := Site(lab)).cluster):
+    with Lab.create(["node1", "node2"]) as lab, closing((site := RemoteCluster(lab)).cluster):
         for name in old:
             lab[name].commands = commands
         site.begin(fencing=True)

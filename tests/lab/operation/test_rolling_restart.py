@@ -8,8 +8,9 @@ import pytest
 
 from lab.soak.cluster import lacking
 from tests.lab import debian_package
-from tests.lab.debian_site import Site, cluster, join_line, machines
+from tests.lab.debian_site import Site, cluster, machines
 from tests.lab.pgsql_agent import set_up_pgsql
+from tests.lab.plain_site import join_line
 from tests.lab.services.test_replicated_databases import Rows, promoted
 from tests.manual import block
 

@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.lab.plain_site import PlainSite
+
 pytestmark = [pytest.mark.lab, pytest.mark.both_engines]
 
 WATCHES = ("crmd/dc/probe_retries.py", "crmd/dc/reprobing.py", "crmd/claims/evidence.py")
@@ -21,23 +23,17 @@ esac
 """
 
 
-class Pair:
+class Pair(PlainSite):
     """Two nodes with the resource x on node1. Its agent fails while /run/daemon-down exists."""
 
     def __init__(self, lab, on_fail="restart"):
-        self.lab = lab
+        super().__init__(lab)
         self._journal = lab.directory / "actions"
         for name in ("node1", "node2"):
             lab[name].run(["install", "/dev/stdin", PATH], stdin=AGENT.format(journal=self._journal))
         text = f"primitive x ocf:lab:Client op monitor interval=2s on-fail={on_fail}\nlocation x-home x 50: node1\n"
         lab["node1"].run(["crm", "-F", "-w", "configure", "load", "update", "-"], stdin=text)
         self._journal.write_text("")
-
-    def sh(self, line, node="node1"):
-        return self.lab[node].run(["sh", "-c", line], check=False).stdout
-
-    def wait_for(self, command, text):
-        self.lab.wait_for(f"{command} shows {text}", lambda: text in self.sh(command))
 
     @property
     def actions(self):
@@ -47,31 +43,31 @@ class Pair:
 @pytest.mark.long(seconds=75, watches=WATCHES)
 def test_an_inconclusive_probe_is_reported_and_stops_nothing(make_cluster):
     pair = Pair(make_cluster(2).lab)
-    pair.sh("crm -w maintenance on x")
-    pair.sh("touch /run/daemon-down", "node2")
-    pair.sh("crm maintenance off x")
-    pair.wait_for("crm cluster health", "The state of x on node2 is unknown")
-    pair.wait_for("crm explain x node2", "the probe on node2 was inconclusive")
-    pair.sh("rm /run/daemon-down", "node2")
-    pair.lab.wait_for("the probe has answered", lambda: "doubtful" not in pair.sh("cibadmin -Q"))
+    pair.ask("crm -w maintenance on x")
+    pair.ask("touch /run/daemon-down", "node2")
+    pair.ask("crm maintenance off x")
+    pair.says("crm cluster health", "The state of x on node2 is unknown")
+    pair.says("crm explain x node2", "the probe on node2 was inconclusive")
+    pair.ask("rm /run/daemon-down", "node2")
+    pair.lab.wait_for("the probe has answered", lambda: "doubtful" not in pair.ask("cibadmin -Q"))
     assert pair.actions == []
 
 
 @pytest.mark.long(seconds=25, watches=WATCHES)
 def test_a_block_survives_maintenance(make_cluster):
     pair = Pair(make_cluster(2).lab, "block")
-    pair.sh("rm /run/x")
-    pair.wait_for("crm_mon -1r", "blocked")
-    pair.sh("crm -w maintenance on; crm -w maintenance off; crm -w maintenance on x; crm -w maintenance off x")
-    pair.sh("crm -w node maintenance node1; crm -w node ready node1")
+    pair.ask("rm /run/x")
+    pair.says("crm_mon -1r", "blocked")
+    pair.ask("crm -w maintenance on; crm -w maintenance off; crm -w maintenance on x; crm -w maintenance off x")
+    pair.ask("crm -w node maintenance node1; crm -w node ready node1")
     assert pair.actions == []
-    pair.sh("crm -w resource cleanup x")
+    pair.ask("crm -w resource cleanup x")
     assert pair.actions == ["start@node1"]
 
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
 def test_a_start_without_an_agent_blocks_nothing(make_cluster):
     pair = Pair(make_cluster(2).lab)
-    pair.sh(f"rm {PATH}", "node2")
-    pair.sh("crm -F -w node standby node1; crm -w node online node1")
+    pair.ask(f"rm {PATH}", "node2")
+    pair.ask("crm -F -w node standby node1; crm -w node online node1")
     assert pair.actions == ["stop@node1", "start@node1"]

@@ -5,6 +5,7 @@ import pytest
 from lab.namespaces.lab import Lab, available
 from tests.lab import containers, released
 from tests.lab.conftest import ha_cf
+from tests.lab.plain_site import PlainSite
 from tests.lab.remote_nodes import test_bundles
 
 pytestmark = pytest.mark.lab
@@ -17,11 +18,12 @@ exec /usr/lib/ocf/resource.d/lab/Logged "$1"
 """
 
 
-class Site:
+class SecretSite(PlainSite):
     """A cluster with the resource `db`, which prefers node1 and records the password of each call."""
 
     def __init__(self, cluster, keys=""):
-        self.cluster, self.lab = cluster, cluster.lab
+        super().__init__(cluster.lab)
+        self.cluster = cluster
         (self.lab.directory / "calls").touch()
         (self.lab.directory / "Login").write_text(AGENT)
         self.lab.install_script(self.lab.directory / "Login", "/usr/lib/ocf/resource.d/lab/Login")
@@ -32,12 +34,9 @@ class Site:
         self.lab.start()
         self.cluster.wait_running(on="node1")
 
-    def run(self, line, on="node1", check=True):
-        return self.lab[on].run(["sh", "-ec", f"exec 2>&1; {line}"], check=check).stdout
-
-    def configure(self):
+    def add_db(self):
         lines = f"primitive db ocf:lab:Login lab={self.lab.directory} password=lrm://\nlocation home db 100: node1"
-        self.run(f"echo '{lines}' | crm -F configure load update -; crm_resource --wait")
+        self.do(f"echo '{lines}' | crm -F configure load update -; crm_resource --wait")
 
     def calls(self, node):
         lines = (self.lab.directory / "calls").read_text().splitlines()
@@ -48,18 +47,18 @@ class Site:
         before = len(self.calls(node))
         self.lab.start([node])
         self.lab.wait_for(f"{node} probes db", lambda: len(self.calls(node)) > before)
-        self.run("crm_resource --wait")
+        self.do("crm_resource --wait")
         return self.calls(node)[before]
 
     def wait_for_failure(self, present):
-        self.lab.wait_for("the failure", lambda: ('op-status="11"' in self.run("cibadmin -Q")) == present)
-        self.run("crm_resource --wait")
+        self.lab.wait_for("the failure", lambda: ('op-status="11"' in self.transcript("cibadmin -Q")) == present)
+        self.do("crm_resource --wait")
 
     def logs(self):
         return "".join(node.file("/var/log/ha-log").read_text() for node in self.lab.nodes.values())
 
     def assert_no_leak_or_crash(self):
-        assert "hush-" not in self.logs() + self.run("cibadmin -Q")
+        assert "hush-" not in self.logs() + self.transcript("cibadmin -Q")
         assert "Traceback" not in self.logs()
         assert not self.lab.fencings
 
@@ -67,28 +66,28 @@ class Site:
 @pytest.mark.both_engines
 @pytest.mark.long(seconds=40, watches=WATCHES)
 def test_returning_member_has_the_current_secrets_at_its_first_probe(make_cluster):
-    site = Site(make_cluster(start=False))
+    site = SecretSite(make_cluster(start=False))
     site.start()
     second = site.lab["node2"]
-    site.run(
+    site.do(
         "cibsecret -C set db password hush-1; cibsecret -C set db old hush-0; crm -w resource secret power stash socket"
     )
-    site.configure()
-    site.run(f"cp -r {SECRETS} /var/snapshot", on="node2")
+    site.add_db()
+    site.do(f"cp -r {SECRETS} /var/snapshot", on="node2")
 
     second.stop()
-    assert "when they join the cluster: node2" in site.run("cibsecret set db password hush-2")
-    site.run("cibsecret -C delete db old")
+    assert "when they join the cluster: node2" in site.transcript("cibsecret set db password hush-2")
+    site.do("cibsecret -C delete db old")
     assert site.rejoin("node2") == "monitor hush-2"
     assert not second.file(f"{SECRETS}/db/old").exists()
 
     for is_restored in (True, False):
         second.stop()
-        site.run(f"rm -r {SECRETS}", on="node2")
+        site.do(f"rm -r {SECRETS}", on="node2")
         if is_restored:
-            site.run(f"cp -r /var/snapshot {SECRETS}", on="node2")  # The files appear to be new.
+            site.do(f"cp -r /var/snapshot {SECRETS}", on="node2")  # The files appear to be new.
         assert site.rejoin("node2") == "monitor hush-2"
-        site.run(f"cibsecret sync; cibsecret check db password; test ! -e {SECRETS}/db/old", on="node2")
+        site.do(f"cibsecret sync; cibsecret check db password; test ! -e {SECRETS}/db/old", on="node2")
 
     assert site.calls("node1") == ["monitor hush-1", "start hush-1"]
     assert "no secrets" not in site.logs()
@@ -99,13 +98,13 @@ def test_returning_member_has_the_current_secrets_at_its_first_probe(make_cluste
 
 @pytest.mark.long(seconds=30, watches=WATCHES)
 def test_member_that_starts_in_isolation_delays_its_probe(make_cluster):
-    site = Site(make_cluster(3, fencing=False, start=False, engine="heartbeat"))
+    site = SecretSite(make_cluster(3, fencing=False, start=False, engine="heartbeat"))
     site.start()
-    site.run("cibsecret -C set db password hush-1")
-    site.configure()
+    site.do("cibsecret -C set db password hush-1")
+    site.add_db()
     site.lab["node3"].stop()
-    site.run("cibsecret set db password hush-2")
-    site.run("sed -i 's/^initdead.*/initdead 10/' /etc/ha.d/ha.cf; : >/var/log/ha-log", on="node3")
+    site.do("cibsecret set db password hush-2")
+    site.do("sed -i 's/^initdead.*/initdead 10/' /etc/ha.d/ha.cf; : >/var/log/ha-log", on="node3")
     for other in ("node1", "node2"):
         site.lab.cut("node3", other)
     site.lab.start(["node3"])
@@ -118,51 +117,51 @@ def test_member_that_starts_in_isolation_delays_its_probe(make_cluster):
 
 @pytest.mark.long(seconds=30, watches=(*WATCHES, "crmd/dc/blocked_actions.py"))
 def test_missing_secret_is_reported_and_needs_no_cleanup(make_cluster):
-    site = Site(make_cluster(start=False))
+    site = SecretSite(make_cluster(start=False))
     site.start()
-    site.configure()
+    site.add_db()
     site.wait_for_failure(True)
     for command in ("crm_mon -1", "crm cluster health", "crm explain db"):
-        shown = site.run(command, check=False)
+        shown = site.ask(command)
         assert "crm resource secret db set password" in shown
         assert "UNKNOWN" not in shown
-    site.run("cibsecret set db password hush-1")
+    site.do("cibsecret set db password hush-1")
     site.wait_for_failure(False)
     assert site.calls("node1")[-1] == "start hush-1"
     assert "stop lrm://" not in site.calls("node1") + site.calls("node2")
 
     calls = site.calls("node1")
-    site.run(f"rm {SECRETS}/db/password; crm resource refresh db node2", on="node2")
+    site.do(f"rm {SECRETS}/db/password; crm resource refresh db node2", on="node2")
     site.lab.wait_for("the lost file", site.lab["node2"].file(f"{SECRETS}/db/password").exists)
     site.wait_for_failure(False)
     assert site.calls("node1") == calls
 
-    site.run(f"mount --bind -o ro {SECRETS} {SECRETS}", on="node2")
-    shown = site.run("! cibsecret set db password hush-2")
+    site.do(f"mount --bind -o ro {SECRETS} {SECRETS}", on="node2")
+    shown = site.transcript("! cibsecret set db password hush-2")
     assert "Read-only file system" in shown
-    site.run("crm -w resource move db node2")
+    site.do("crm -w resource move db node2")
     assert site.calls("node2")[-1] == "start hush-2"
-    site.run(f"umount -l {SECRETS}", on="node2")
+    site.do(f"umount -l {SECRETS}", on="node2")
     site.lab.wait_for("the retry", lambda: site.lab["node2"].file(f"{SECRETS}/db/password").read_text() == "hush-2")
     site.assert_no_leak_or_crash()
 
 
 @pytest.mark.long(seconds=20, watches=WATCHES)
 def test_no_secret_is_sent_without_a_cluster_key(make_cluster):
-    site = Site(make_cluster(start=False, engine="heartbeat"), "auth 1\n1 crc\n")
+    site = SecretSite(make_cluster(start=False, engine="heartbeat"), "auth 1\n1 crc\n")
     site.start()
-    assert "crm cluster rotate-key" in site.run("! cibsecret -C set db password hush-1")
-    site.configure()
+    assert "crm cluster rotate-key" in site.transcript("! cibsecret -C set db password hush-1")
+    site.add_db()
     site.lab.wait_for("db starts", lambda: "start hush-1" in site.calls("node1"))
     assert site.calls("node2") == ["stop lrm://"]
     site.lab["node2"].stop()
     site.lab.start(["node2"])
-    site.lab.wait_for("the probe", lambda: 'rc-code="6"' in site.run("cibadmin -Q"))
-    assert "db cannot run on node2" in site.run("crm_resource --wait; crm cluster health", check=False)
+    site.lab.wait_for("the probe", lambda: 'rc-code="6"' in site.transcript("cibadmin -Q"))
+    assert "db cannot run on node2" in site.ask("crm_resource --wait; crm cluster health")
     assert site.calls("node1") == ["monitor hush-1", "start hush-1"]
     assert not site.lab["node2"].file(SECRETS).exists()
 
-    site.run("crm -F -w resource param db set password plain; crm -w resource move db node2")
+    site.do("crm -F -w resource param db set password plain; crm -w resource move db node2")
     site.lab.wait_for("db needs no secret", lambda: site.calls("node2")[-1] == "start plain")
     site.assert_no_leak_or_crash()
 
@@ -170,29 +169,29 @@ def test_no_secret_is_sent_without_a_cluster_key(make_cluster):
 @pytest.mark.long(seconds=50, watches=WATCHES)
 @pytest.mark.parametrize("commit", released.RELEASES[2:4])
 def test_secrets_are_exchanged_with_a_released_member(make_cluster, tmp_path, commit):
-    site = Site(make_cluster(start=False, engine="heartbeat"), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
+    site = SecretSite(make_cluster(start=False, engine="heartbeat"), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
     old, new = site.lab["node1"], site.lab["node2"]
     try:
         old.commands = released.make(tmp_path, commit)
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     site.start()
-    site.run("cibsecret -C set db password hush-1", on="node2")
-    site.configure()
+    site.do("cibsecret -C set db password hush-1", on="node2")
+    site.add_db()
 
     new.stop()
-    site.run("! cibsecret -C set db password hush-2")
+    site.do("! cibsecret -C set db password hush-2")
     assert site.rejoin("node2") == "monitor hush-2"
     assert site.calls("node1") == ["monitor hush-1", "start hush-1"]
 
-    site.run("crm -w resource move db node2")
+    site.do("crm -w resource move db node2")
     old.stop()
-    site.run(f"rm -r {SECRETS}")
-    site.run("cibsecret set db password hush-3", on="node2")
+    site.do(f"rm -r {SECRETS}")
+    site.do("cibsecret set db password hush-3", on="node2")
     calls = site.calls("node2")
     assert site.rejoin("node1") == "monitor hush-3"
     site.wait_for_failure(False)
-    site.run("cibsecret sync; cibsecret check db password")
+    site.do("cibsecret sync; cibsecret check db password")
     assert site.calls("node2") == calls
     site.assert_no_leak_or_crash()
 

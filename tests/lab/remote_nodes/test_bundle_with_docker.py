@@ -30,20 +30,20 @@ def prepare(site: Site) -> None:
 
 def test_docker_bundle_starts_recovers_and_stops() -> None:
     with emulated(1, before=prepare) as site:
-        site.wait_online("node1")
+        site.wait_online(on="node1")
         site.do(f"systemctl start docker; docker import /var/tmp/image.tar {containers.IMAGE}", "node1")
-        site.do("crm -F configure load update -", "node1", LINES)
+        site.do("crm -F configure load update -", "node1", stdin=LINES)
         site.says("docker exec b-docker-0 ls /run/resource-agents", "in\n", on="node1")
         site.says("crm_resource --locate -r in", "running on: b-0", on="node1")
-        assert "node=b-0\n" in site.do("docker exec b-docker-0 cat /tmp/environment", "node1")
-        assert site.do("docker exec b-docker-0 grep Seccomp: /proc/1/status", "node1").split()[1] == "2"
-        assert "Failed" not in site.do("crm_resource --wait; crm_mon -1", "node1")
+        assert "node=b-0\n" in site.transcript("docker exec b-docker-0 cat /tmp/environment", "node1")
+        assert site.transcript("docker exec b-docker-0 grep Seccomp: /proc/1/status", "node1").split()[1] == "2"
+        assert "Failed" not in site.transcript("crm_resource --wait; crm_mon -1", "node1")
 
-        before = site.do(WHICH, "node1")
+        before = site.transcript(WHICH, "node1")
         site.do("docker kill b-docker-0", "node1")
-        site.wait("another container runs", lambda: site.do(WHICH, "node1") not in ("", before), "node1")
+        site.wait("another container runs", lambda: site.transcript(WHICH, "node1") not in ("", before), "node1")
         site.says("docker exec b-docker-0 ls /run/resource-agents", "in\n", on="node1")
         for line in ("crm resource cleanup", "crm_resource --wait; sleep 11", "crm --wait resource stop b"):
             site.do(line, "node1")
-        assert site.do(f"{WHICH} --all; find /sys/fs/cgroup -name 'docker-*'", "node1") == ""
-        assert "Failed" not in site.do("crm_mon -1", "node1")
+        assert site.transcript(f"{WHICH} --all; find /sys/fs/cgroup -name 'docker-*'", "node1") == ""
+        assert "Failed" not in site.transcript("crm_mon -1", "node1")

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lab.debian_site import Site, join_line, machines
+from tests.lab.debian_site import Site, machines
+from tests.lab.plain_site import join_line
 from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]

@@ -25,7 +25,7 @@ CORES = ("crmd/member/remote_connections.py", "crmd/dc/remote/")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
 
-class Site:
+class RemoteCluster:
     """Members, and the machine db7, which the service `web` prefers."""
 
     def __init__(self, lab: Lab) -> None:
@@ -92,9 +92,9 @@ def make_site() -> Iterator:
     with ExitStack() as stack:
         made = []
 
-        def make(count: int = 2, *, fencing: bool = True) -> Site:
+        def make(count: int = 2, *, fencing: bool = True) -> RemoteCluster:
             lab = stack.enter_context(Lab.create([f"node{number}" for number in range(1, count + 1)]))
-            site = Site(lab)
+            site = RemoteCluster(lab)
             stack.callback(site.cluster.close)
             site.begin(fencing=fencing)
             made.append(site)

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.debian_site import DEADTIME_S, Site, cluster, join_line
+from tests.lab.debian_site import Site, cluster
+from tests.lab.plain_site import DEADTIME_S, join_line
 from tests.lab.services.test_wizards_on_debian import AS_IN_THE_EXAMPLES, DISK, client, provide_examples
 from tests.manual import block
 

@@ -13,8 +13,8 @@ import pytest
 
 from lab.namespaces.lab import CLIENT_ADDRESS
 from tests.lab import played_cloud
-from tests.lab.bare_site import BareSite, follow, machines
 from tests.lab.failover_readiness import assert_ready_to_fail_over
+from tests.lab.plain_site import PlainSite, plain_machines
 from tests.lab.played_cloud import BEGUN, EVENTS, FRONTEND, HOSTS, METADATA, OVERLAY
 from tests.lab.wizard_pages import page
 
@@ -42,7 +42,7 @@ order shop-before-slow Mandatory: shop slow
 """For longer than the agent takes to ask thrice."""
 
 
-class CloudSite(BareSite):
+class CloudSite(PlainSite):
     has_subnet = True
     """Google's machines have none: their address is a /32, and all goes by the router."""
 
@@ -66,8 +66,8 @@ class CloudSite(BareSite):
 
 @contextmanager
 def cloud(*packages: str, has_subnet: bool = True) -> Iterator[CloudSite]:
-    with machines(2, "resource-agents", "fence-agents", "socat", "openssl", *packages) as bare:
-        site, lab = CloudSite(bare.lab), bare.lab
+    with plain_machines(2, "resource-agents", "fence-agents", "socat", "openssl", *packages) as plain:
+        site, lab = CloudSite(plain.lab), plain.lab
         site.has_subnet = has_subnet
         lab.client.boot()
         assert lab.client.run(["ls", "/sys/class/net"]).stdout.split() == ["eth0", "lo"], (
@@ -82,7 +82,7 @@ def cloud(*packages: str, has_subnet: bool = True) -> Iterator[CloudSite]:
         with lab.client.spawn([sys.executable, played_cloud.__file__, str(lab.directory), *nodes]) as played:
             try:
                 assert played.stdout.readline() == "ready\n"
-                site.form()
+                site.form(fencing=False)
                 yield site
             except BaseException as error:
                 error.add_note((lab.directory / "cloud.log").read_text()[-4000:])
@@ -94,7 +94,7 @@ def cloud(*packages: str, has_subnet: bool = True) -> Iterator[CloudSite]:
 def survives(site: CloudSite, address: str, actions: list[str]) -> None:
     """The node that serves hangs, and is fenced by the cloud with these actions. Then the service is moved back."""
     site.wait_served(address, "n1")
-    assert "FAILED" not in site.do("crm cluster fence-test")
+    assert "FAILED" not in site.transcript("crm cluster fence-test")
     assert_ready_to_fail_over(site.lab["n1"])
     site.lab["n1"].pause()
     site.wait_served(address, "n2")
@@ -110,25 +110,25 @@ def survives(site: CloudSite, address: str, actions: list[str]) -> None:
 
 def test_aws_fencing_and_failover() -> None:
     with cloud("awscli", "curl") as site:
-        follow(site, page("aws-fencing"))
+        site.follow(page("aws-fencing"))
         site.add_shop()
-        follow(site, page("aws-ip", "service"))
+        site.follow(page("aws-ip", "service"))
         survives(site, OVERLAY, ["off", "on"])
 
 
 def test_gcp_fencing_and_failover() -> None:
     with cloud("python3-pyroute2", "python3-google-auth-httplib2", has_subnet=False) as site:
-        follow(site, page("gcp-fencing"))
+        site.follow(page("gcp-fencing"))
         site.add_shop()
-        follow(site, page("gcp-ip", "service"))
+        site.follow(page("gcp-ip", "service"))
         survives(site, OVERLAY, ["reboot"])
 
 
 def test_azure_fencing_and_failover() -> None:
     with cloud("python3-azure") as site:
-        follow(site, page("azure-fencing"))
+        site.follow(page("azure-fencing"))
         site.add_shop()
-        follow(site, page("azure-ip", "service", given={"ip": FRONTEND}))
+        site.follow(page("azure-ip", "service", given={"ip": FRONTEND}))
         survives(site, FRONTEND, ["off", "on"])
 
         # Its network answers ARP in the place of every machine, which is no second holder of the address.
@@ -148,10 +148,10 @@ def test_services_move_before_a_scheduled_azure_reboot() -> None:
         schedule(1)
         site.add_power_switch()
         site.add_shop()
-        follow(site, page("azure-ip", "service", given={"ip": FRONTEND}))
+        site.follow(page("azure-ip", "service", given={"ip": FRONTEND}))
         site.do("crm configure load update -", stdin=SLOW_TO_STOP)
-        site.wait_running("slow", "n1")
-        follow(site, page("azure-events", given={"start_delay": "1s"}))
+        site.wait_running_on("slow", "n1")
+        site.follow(page("azure-events", given={"start_delay": "1s"}))
         site.wait_served(FRONTEND, "n1")
         schedule(2, {"EventId": "A1", "EventType": "Reboot", "EventStatus": "Scheduled", "Resources": ["vm-1"]})
         site.wait("the event is let begin", (site.lab.directory / BEGUN).exists)
@@ -167,4 +167,4 @@ def test_services_move_before_a_scheduled_azure_reboot() -> None:
         site.wait_served(FRONTEND, "n1")
         site.assert_nothing_failed()
         assert site.lab.fencings == []
-        assert site.do("crm configure verify") == ""
+        assert site.transcript("crm configure verify") == ""

@@ -50,12 +50,12 @@ def goes_on_writing(site: EmulatedSite, name: str) -> None:
 
 
 def set_up(site: EmulatedSite) -> None:
-    site.wait_online("node1")
-    name = site.do("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
+    site.wait_online(on="node1")
+    name = site.transcript("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
     making = block("cluster-filesystems.md", "Create the filesystem")
     site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
     lines = block("cluster-filesystems.md", "Enter the following in `crm configure`").replacing({"/dev/sdb1": DISK})
-    assert "WARNING" not in site.do("crm configure load update -", "node1", POWER + lines.text)
+    assert "WARNING" not in site.transcript("crm configure load update -", "node1", stdin=POWER + lines.text)
     for each in site.names:
         site.says("cat /proc/mounts", "/srv/data gfs2", on=each)
     assert_no_failover_problem(lambda line: site.ask(line, "node1"))
@@ -76,7 +76,7 @@ def lose(site: EmulatedSite, lost: str, survivor: str) -> None:
     site.wait("it is written after the fencing", taken.exists, survivor)
     assert site.do("cat /srv/data/its", survivor) == "first\nsecond\n"
     goes_on_writing(site, survivor)
-    assert "fence status" in site.do("dlm_tool dump", survivor)
+    assert "fence status" in site.transcript("dlm_tool dump", survivor)
 
 
 def test_writes_block_until_hung_node_is_fenced_and_none_is_lost() -> None:
@@ -99,5 +99,5 @@ def test_writes_block_until_hung_node_is_fenced_and_none_is_lost() -> None:
         site.everywhere("while pgrep -x dlm_controld; do sleep 1; done")
         assert site.everywhere("grep gfs2 /proc/mounts || true") == ["", ""]
         site.do(f"fsck.gfs2 -n {DISK}", survivor)
-        assert "Failed" not in site.do("crm_mon -1rf", survivor)
+        assert "Failed" not in site.transcript("crm_mon -1rf", survivor)
         assert site.power.done == [("reboot", lost)]

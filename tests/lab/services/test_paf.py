@@ -41,7 +41,7 @@ rsc_defaults resource-stickiness=10
 """
 
 
-class Site:
+class PafCluster:
     """Three nodes with a database each."""
 
     def __init__(self, lab: Lab) -> None:
@@ -105,13 +105,13 @@ def _follows(node: str) -> str:
 
 
 @pytest.fixture
-def site() -> Iterator[Site]:
+def site() -> Iterator[PafCluster]:
     if (reason := lacking()) or not AGENT.exists():
         pytest.skip(reason or "needs Debian's resource-agents-paf")
     with Lab.create(NAMES) as lab:
         lab.write_cluster_files(ha_cf(NAMES, initdead=60).replace("deadtime 1\n", "deadtime 10\n"), KEYS)
         lab.boot()
-        site = Site(lab)
+        site = PafCluster(lab)
         site.make_primary("node1")
         for node in NAMES[1:]:
             site.make_standby(node, "node1")
@@ -126,7 +126,7 @@ def site() -> Iterator[Site]:
 @pytest.mark.long(
     seconds=70, watches=("crmd/dc/private_attribute_updates.py", "crmsh/tools/crm_resource_parameters.py")
 )
-def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
+def test_postgresql_replicates_fails_over_and_fails_back(site: PafCluster) -> None:
     lab = site.lab
     assert site.wait_replicating(*NAMES) == "node1"
     site.write("node1", "first", *NAMES)
@@ -156,7 +156,7 @@ def test_postgresql_replicates_fails_over_and_fails_back(site: Site) -> None:
 
 
 @pytest.mark.long(seconds=60, watches=("docs/user/postgresql.md", "ocf/postgres"))
-def test_the_manual_converts_paf_without_copying_data(site: Site) -> None:
+def test_the_manual_converts_paf_without_copying_data(site: PafCluster) -> None:
     def inodes() -> list[int]:
         return [site.lab[node].file(f"{DATA}/base").stat().st_ino for node in NAMES]
 

@@ -12,7 +12,8 @@ from lab.namespaces.systemd_node import SystemdNode
 from lab.postgresql.cluster import Database, cluster, missing
 from lab.postgresql.machines import Firewall, restore_snapshot, send_signal, take_snapshot
 from tests.lab.debian_13 import Debian13Node
-from tests.lab.debian_site import join_line, machines
+from tests.lab.debian_site import machines
+from tests.lab.plain_site import join_line
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.skipif(bool(missing()), reason=missing())]
 

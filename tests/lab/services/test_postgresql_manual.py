@@ -6,9 +6,8 @@ from contextlib import contextmanager
 import pytest
 
 from lab.soak.cluster import binaries, lacking
-from tests.lab.debian_site import Site
 from tests.lab.pgsql_agent import DATA, set_up_pgsql
-from tests.lab.plain_site import plain_pair
+from tests.lab.plain_site import PlainSite, plain_pair
 from tests.lab.services.test_replicated_databases import OTHER, Rows, promoted
 from tests.manual import block
 from tests.postgresql import NEEDS_NEWER, NEWER
@@ -25,16 +24,16 @@ VERSION = {"15": "15" if lacking() else binaries().parent.name}
 SHOP = "create user shop password 'secret'; create table orders as select 42 as id; grant select on orders to shop;"
 
 
-def sql(site: Site, node: str, statements: str) -> str:
+def sql(site: PlainSite, node: str, statements: str) -> str:
     return site.do("cd /; runuser -u postgres -- psql -Atq -v ON_ERROR_STOP=1", node, stdin=statements).strip()
 
 
-def wait_in_sync(site: Site, primary: str) -> None:
+def wait_in_sync(site: PlainSite, primary: str) -> None:
     site.says(f"crm_attribute -l reboot -n master-db -G -N {OTHER[primary]}", "value=100\n")
     site.says("crm cluster health", f"well   db is replicated from {primary} to", "is synchronous")
 
 
-def wait_served(site: Site) -> None:
+def wait_served(site: PlainSite) -> None:
     client = "PGCONNECT_TIMEOUT=5 psql -At postgresql://shop:secret@172.16.20.110/postgres"
     site.says(f"{client} -c 'select id, pg_is_in_recovery() from orders'", "42|f")
 
@@ -71,7 +70,7 @@ def test_a_new_database_is_set_up_and_operated() -> None:
 
 
 @contextmanager
-def adopted_database() -> Iterator[Site]:
+def adopted_database() -> Iterator[PlainSite]:
     with plain_pair() as site:
         site.do(f"pg_ctlcluster {VERSION['15']} main start")
         sql(site, "node1", SHOP)

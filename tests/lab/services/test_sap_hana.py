@@ -10,8 +10,8 @@ from xml.etree.ElementTree import fromstring
 
 import pytest
 
-from tests.lab.bare_site import BareSite, machines
 from tests.lab.failover_readiness import assert_ready_to_fail_over
+from tests.lab.plain_site import PlainSite, plain_machines
 from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(2400)]
@@ -64,7 +64,7 @@ CALLS = (
 """How the agents and SAPHanaSR-showAttr call the tools, odd words too, with the output and code of Pacemaker 2.1.5."""
 
 
-class HanaSite(BareSite):
+class HanaSite(PlainSite):
     def as_ha1adm(self, line: str, on: str) -> str:
         """What a command says, and its exit code."""
         return self.ask(f"su - ha1adm -c '{line}'; echo $?", on).strip()
@@ -79,7 +79,7 @@ class HanaSite(BareSite):
         """Wait until both run in these roles; then they are in sync, until the secondary may be promoted."""
         self.says("crm_mon -1", f"Promoted: [ {primary} ]", f"Unpromoted: [ {secondary} ]", on=primary)
         self.says(f"cat {DISK}/mode; ls {LIVE}", "sync", "running", on=secondary)
-        self.wait_running("hana-ip", primary)
+        self.wait_running_on("hana-ip", primary)
         self.do(f"touch {LIVE}/in-sync", primary)
         assert self.hook(primary, "SOK") == "0"
         self.says(f"crm_attribute -N {secondary} --promotion hana -G", "value=100", on=primary)
@@ -96,13 +96,12 @@ class HanaSite(BareSite):
 @pytest.fixture
 def site() -> Iterator[HanaSite]:
     """n1 has the primary, n2 is registered there; both are stopped."""
-    with machines(2, "resource-agents", "sudo") as bare:
-        site = HanaSite(bare.lab)
+    with plain_machines(2, "resource-agents", "sudo") as plain:
+        site = HanaSite(plain.lab)
         for name, mode in (("n1", "primary"), ("n2", "sync")):
             site.do(f"set -- {SITES[name]} {mode}\n{INSTALLATION}{FROM_SOURCE if SOURCE else ''}", name)
             site.do("\n".join(block("databases.md", "allow the hook to report").commands), name)
         site.form()
-        site.add_power_switch()
         yield site
 
 
@@ -110,10 +109,10 @@ def site() -> Iterator[HanaSite]:
 @pytest.mark.skipif(not SOURCE and not (AGENTS / "SAPHanaController").exists(), reason="needs SAPHanaSR-angi")
 def test_the_secondary_takes_over_while_it_is_in_sync_and_the_former_primary_is_registered(site: HanaSite) -> None:
     lines = block("databases.md", "Define the HANA resources").replacing(SOONER).text
-    assert "WARNING" not in site.do("crm configure load update -", stdin=lines)
+    assert "WARNING" not in site.transcript("crm configure load update -", stdin=lines)
     site.replicates("n1", "n2")
     site.assert_nothing_failed()
-    assert site.do("crm configure verify") == ""
+    assert site.transcript("crm configure verify") == ""
 
     # Maintenance, which ends with a refresh as the agents' manual has it.
     site.do(
@@ -138,7 +137,7 @@ def test_the_secondary_takes_over_while_it_is_in_sync_and_the_former_primary_is_
     # The primary's node loses its power.
     site.do("crm resource cleanup")
     site.lab.power_cut("n2")
-    site.wait_running("hana-ip", "n1")
+    site.wait_running_on("hana-ip", "n1")
     site.says("crm_mon -1", "Promoted: [ n1 ]", on="n1")
     site.lab["n2"].start()
     site.replicates("n1", "n2")
@@ -173,7 +172,7 @@ def test_hook_calls_get_the_expected_output_and_exit_codes(site: HanaSite) -> No
     may_take_over = "/usr/sbin/crm_attribute -n hana_ha1_sra -G -t reboot -q 2>/dev/null; echo $?"
     assert site.hook("n1", "SFAIL") == "0"
     site.lab.power_cut("n1")
-    assert "hana_ha1_site_srHook_ROT=SFAIL" in site.do("crm configure show SAPHanaSR", "n2")
+    assert "hana_ha1_site_srHook_ROT=SFAIL" in site.transcript("crm configure show SAPHanaSR", "n2")
     assert site.as_ha1adm("/usr/sbin/crm_attribute -n hana_ha1_site_srHook_ROT -v SOK", "n2")[-2:] != "\n0"
     site.wait("n1 is reset", lambda: site.lab.fencings)
 

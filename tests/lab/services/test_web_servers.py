@@ -53,7 +53,7 @@ cat <&3 >{path}/got
 
 
 @dataclass
-class Site:
+class WebServer:
     """One kind of server in a room."""
 
     kind: str
@@ -87,7 +87,7 @@ class Site:
 
 
 @pytest.fixture(params=["apache", "nginx"], scope="module")
-def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[WebServer]:
     """A room for all tests of one kind; each leaves it without a server."""
     tmp_path = tmp_path_factory.mktemp(request.param)
     program = {"apache": "apache2", "nginx": "nginx"}[request.param]
@@ -100,10 +100,10 @@ def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
         made.run("mkdir /run/lock /var/log/apache2 /var/log/nginx /run/www")
         made.run(f"mount --bind {tmp_path}/www /run/www")  # the way to the test's directory is for root alone
         with warm_agents(made) as agents:
-            yield Site(request.param, program, agents, APACHE if request.param == "apache" else NGINX)
+            yield WebServer(request.param, program, agents, APACHE if request.param == "apache" else NGINX)
 
 
-def test_start_monitor_and_stop_with_a_custom_configuration(site: Site) -> None:
+def test_start_monitor_and_stop_with_a_custom_configuration(site: WebServer) -> None:
     for pidfile in ("", f"{site.path}/own.pid"):
         parameters = site.configure(pidfile=pidfile)
         assert site.do("validate-all monitor stop start start monitor", parameters) == [0, 7, 0, 0, 0, 0]
@@ -112,7 +112,7 @@ def test_start_monitor_and_stop_with_a_custom_configuration(site: Site) -> None:
         assert site.pids() == []
 
 
-def test_start_monitor_and_stop_with_debians_configuration(site: Site) -> None:
+def test_start_monitor_and_stop_with_debians_configuration(site: WebServer) -> None:
     site.agents.place.run("rm -rf /run/apache2 /run/lock/apache2")  # as after a boot
     assert site.do("monitor start monitor", {}) == [7, 0, 0]
     # a successor of this node's software has no note of it, and finds it all the same
@@ -122,7 +122,7 @@ def test_start_monitor_and_stop_with_debians_configuration(site: Site) -> None:
     assert site.pids() == []
 
 
-def test_monitor_checks_the_configured_pages(site: Site) -> None:
+def test_monitor_checks_the_configured_pages(site: WebServer) -> None:
     parameters = site.configure()
     tests = site.path / "tests"
     tests.write_text("test other\nurl /\nend\ntest mine\n# a page\nurl /page.html\nmatch it +works\nend\n")
@@ -145,7 +145,7 @@ def test_monitor_checks_the_configured_pages(site: Site) -> None:
     assert site.do("stop", parameters) == [0]
 
 
-def test_status_pages(site: Site) -> None:
+def test_status_pages(site: WebServer) -> None:
     parameters = site.configure()
     assert site.do("start", parameters) == [0]
     if site.kind == "apache":
@@ -162,7 +162,7 @@ def test_status_pages(site: Site) -> None:
     assert site.do("stop", parameters) == [0]
 
 
-def test_start_and_stop_kill_orphaned_workers(site: Site) -> None:
+def test_start_and_stop_kill_orphaned_workers(site: WebServer) -> None:
     parameters = site.configure()
     for action in ("start", "stop"):
         assert site.do("start", parameters) == [0]
@@ -176,7 +176,7 @@ def test_start_and_stop_kill_orphaned_workers(site: Site) -> None:
     assert site.pids() == []
 
 
-def test_stop_finds_the_server_after_its_parameters_change(site: Site) -> None:
+def test_stop_finds_the_server_after_its_parameters_change(site: WebServer) -> None:
     assert site.do("start", site.configure()) == [0]
     wrong = {"configfile": "/nowhere", "httpd": "/nowhere", "port": "http", "options": "it's"}
     assert site.call("monitor", wrong, probe="yes").code in (0, 1)
@@ -184,7 +184,7 @@ def test_stop_finds_the_server_after_its_parameters_change(site: Site) -> None:
     assert site.pids() == []
 
 
-def test_failed_start_reports_the_reason(site: Site) -> None:
+def test_failed_start_reports_the_reason(site: WebServer) -> None:
     parameters = site.configure()
     assert site.call("start", {"configfile": "/nowhere"}) == (5, "parameter configfile: there is no file /nowhere")
     assert site.do("monitor stop", {"configfile": "/nowhere"}) == [7, 0]
@@ -204,7 +204,7 @@ def test_failed_start_reports_the_reason(site: Site) -> None:
     assert site.do("monitor stop", parameters) == [0, 0]
 
 
-def test_stop_lets_open_requests_finish(site: Site) -> None:
+def test_stop_lets_open_requests_finish(site: WebServer) -> None:
     parameters = site.configure()
     assert site.do("start", parameters) == [0]
     # a client that takes its time: the end of its request comes only when the stop has begun
@@ -216,7 +216,7 @@ def test_stop_lets_open_requests_finish(site: Site) -> None:
     assert "it works" in (site.path / "got").read_text(encoding="utf-8")
 
 
-def test_monitor_reopens_rotated_logs_unless_the_configuration_is_invalid(site: Site) -> None:
+def test_monitor_reopens_rotated_logs_unless_the_configuration_is_invalid(site: WebServer) -> None:
     parameters, log = site.configure(), site.path / "error.log"
     file = Path(parameters["configfile"])
     good = file.read_text() + (f"error_log {log};\n" if site.kind == "nginx" else "")

@@ -30,7 +30,7 @@ def follow(site: EmulatedSite, told: Page) -> None:
         for name in site.names if nodes == "each" else site.names[:1]:
             asks = commands.startswith("crm sbd device add")
             site.do(f"echo y | script -qec {shlex.quote(commands)} /dev/null" if asks else commands, name)
-    said = site.do(told.command, "node1")
+    said = site.transcript(told.command, "node1")
     assert "WARNING" not in said, said
 
 
@@ -75,10 +75,10 @@ def has_everything(site: EmulatedSite, name: str, lines: str) -> None:
 
 
 def is_whole(site: EmulatedSite, on: str) -> None:
-    site.wait_online(on)
+    site.wait_online(on=on)
     site.says("cat /proc/drbd", "cs:Connected", "UpToDate/UpToDate", on=on)
-    site.wait("the disk may be promoted anywhere", lambda: "drbd-fence" not in site.do("cibadmin -Q", on), on)
-    status = site.do("crm cluster wait_for_startup 200; crm_mon -1rf", on)
+    site.wait("the disk may be promoted anywhere", lambda: "drbd-fence" not in site.transcript("cibadmin -Q", on), on)
+    status = site.transcript("crm cluster wait_for_startup 200; crm_mon -1rf", on)
     assert not any(word in status for word in ("Failed", "FAILED", "fail-count", "Stopped")), status
     assert_no_failover_problem(lambda line: site.ask(line, on))
 
@@ -88,7 +88,7 @@ def hang(site: EmulatedSite) -> None:
     site.do("SYSTEMCTL_SKIP_SYSV=1 systemctl disable heartbeat; sync; systemctl kill --signal STOP heartbeat", "node1")
     has_everything(site, "node2", "first\n")
     site.do("echo second >>/srv/data/file; sync /srv/data/file", "node2")
-    assert "crm-fence-peer.sh" in site.do("journalctl --grep 'INFO.*constraint'", "node2")
+    assert "crm-fence-peer.sh" in site.transcript("journalctl --grep 'INFO.*constraint'", "node2")
     site["node1"].wait_boot(2)
     site.do("until [ -S /run/systemd/private ]; do sleep 1; done; systemctl start heartbeat", "node1")
     is_whole(site, "node2")
@@ -112,7 +112,7 @@ def lose_sbd(site: EmulatedSite) -> None:
 
 def test_nfs_locks_and_drbd_data_survive_sbd_fencing_and_reboot() -> None:
     with emulated(2, packages=PACKAGES, disks=["sbd", "nfs"], own_disks=["drbd"], client=True) as site:
-        site.wait_online("node1")
+        site.wait_online(on="node1")
         fence_through_a_disk(site)
         serve(site)
         has_everything(site, "node1", "first\n")

@@ -3,14 +3,13 @@
 import pytest
 
 from lab.namespaces.network import hardware_address
-from tests.lab.bare_site import machines
-from tests.lab.debian_site import join_line
+from tests.lab.plain_site import join_line, plain_machines
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=25, watches=("heartbeat/network/", "host/joining/"))]
 
 
 def test_nodes_join_although_arp_resolves_to_their_second_interfaces():
-    with machines(2) as site:
+    with plain_machines(2) as site:
         for name, peer, second in (("n1", "n2", "10.9.0.1"), ("n2", "n1", "10.9.0.2")):
             node = site.lab[name]
             site.lab._switch.connect(f"{name}-eth1", node.pid, "eth1", second, 24)  # noqa: SLF001
@@ -19,11 +18,11 @@ def test_nodes_join_although_arp_resolves_to_their_second_interfaces():
         site.do(f"{join_line(site.do('crm cluster init -y --fast-failover -i eth0'))} -y", "n2")
         site.wait_online()
         site.do("crm configure property batch-limit=17", "n2")
-        assert "batch-limit=17" in site.do("crm configure show", "n1")
+        assert "batch-limit=17" in site.transcript("crm configure show", "n1")
 
 
 def test_a_stream_stays_on_its_interface_after_a_route_diverts_the_peer():
-    with machines(2) as site:
+    with plain_machines(2) as site:
         site.do(f"{join_line(site.do('crm cluster init -y --fast-failover -i eth0'))} -y", "n2")
         site.wait_online()
         peer = site.lab["n2"].address

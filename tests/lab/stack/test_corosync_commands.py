@@ -8,8 +8,9 @@ import pytest
 
 from lab.namespaces.node import INTERFACE
 from tests.lab import debian_package
-from tests.lab.debian_site import Site, join_line, machines
+from tests.lab.debian_site import Site, machines
 from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
+from tests.lab.plain_site import join_line
 from tests.lab.upgrades.test_upgrade_page import restart_in_maintenance
 from tests.manual import block
 

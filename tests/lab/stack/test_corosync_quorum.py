@@ -13,7 +13,7 @@ from heartbeat.config.corosync_conf import parse, with_value
 from heartbeat.corosync.timeouts import read_timeouts
 from lab.namespaces import corosync
 from lab.namespaces.lab import Lab
-from tests.lab.debian_site import join_line
+from tests.lab.plain_site import join_line
 from tests.unit.heartbeat.corosync.test_quorum_settings import DOES_NOT_START, VOTES_NEEDED, conf
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(corosync.missing()), reason="Corosync is not installed")]

@@ -18,11 +18,12 @@ from lab.namespaces.link_faults import (
 )
 from lab.namespaces.node import Node
 from lab.namespaces.systemd_node import BARE, SystemdNode
-from tests.lab.bare_site import BareSite
 from tests.lab.conftest import KEYS
+from tests.lab.plain_site import PlainSite
 
 WATCHES = ("heartbeat/network", "heartbeat/corosync/network_wait.py", "heartbeat/command.py")
 pytestmark = pytest.mark.long(seconds=40, watches=WATCHES)
+NAMES = ["n1", "n2"]
 BY_NAME = "ucast eth0 n1\nucast eth0 n2\n"
 ALL_KINDS = f"{BY_NAME}mcast eth0 225.0.0.1 695 1 0\nmcast6 eth0 ff12::1 696 1 0\nudpport 697\nbcast eth0\n"
 
@@ -35,14 +36,14 @@ def make():
             reason = systemd_node.unavailable() if kind is SystemdNode else available()
             if reason := reason or (engine == "corosync" and corosync.missing()):
                 pytest.skip(reason)
-            lab = stack.enter_context(Lab.create(["n1", "n2"], kind, engine=engine))
+            lab = stack.enter_context(Lab.create(NAMES, kind, engine=engine))
             lab.write_cluster_files(f"keepalive 300ms\ndeadtime 15\nauto_failback on\nnode n1 n2\n{lines}", KEYS)
             for node in lab.nodes.values() if kind is SystemdNode else ():
                 node.install_units({"multi-user.target": BARE["multi-user.target"]})
             lab.boot()
             if kind is SystemdNode:
                 lab.wait_for("the boot", lambda: all(node.has_booted() for node in lab.nodes.values()))
-            return BareSite(lab)
+            return PlainSite(lab)
 
         yield make
 
@@ -56,7 +57,7 @@ def wait_healed(site, links):
     def is_healed(now):
         return not now.waiting_links and now.quorum.votes == 2 and sum(bool(x.peers_heard) for x in now.links) == links
 
-    return [wait_status(site, name, is_healed).view for name in site.names]
+    return [wait_status(site, name, is_healed).view for name in NAMES]
 
 
 def test_every_kind_of_link_waits_for_its_interface_and_follows_it(make):
@@ -65,7 +66,7 @@ def test_every_kind_of_link_waits_for_its_interface_and_follows_it(make):
     with missing_interface(node):
         site.lab.start()
         wait_status(site, "n1", lambda now: "no cluster link is available" in now.quorum.why)
-        assert site.do("heartbeat status").count("there is no network interface eth0") == 4
+        assert site.transcript("heartbeat status").count("there is no network interface eth0") == 4
         assert node.run(["heartbeat", "check"], check=False).returncode == 6
     site.wait_online()
     views = wait_healed(site, 4)
@@ -99,11 +100,11 @@ def test_hanging_lookups_delay_neither_the_start_nor_a_reload(make):
     site.lab.write_node_files(third, "", KEYS)
     third.boot()
     third.run(["sh", "-c", "setsid heartbeat arbiter >/dev/null 2>&1 &"])
-    for name in site.names:
+    for name in NAMES:
         site.do(f"echo {third.address} n3 >>/etc/hosts", name)
     with missing_names(site.lab["n2"], hangs_s=10):
-        site.lab.start(site.names)
-        site.wait_online()
+        site.lab.start(NAMES)
+        site.wait_online(*NAMES)
         waiting = [f"n2 cannot use {name}: " for name in ("ucast eth0 n1", "ping n3", "arbiter n3")]
         site.says("crm cluster health", *waiting)
         site.do("echo '2 sha256 second' >>/etc/ha.d/authkeys; heartbeat reload", "n2")
@@ -117,7 +118,7 @@ def test_a_new_link_without_an_interface_needs_a_forced_reload(make):
     site.do("echo 'bcast late0' >>/etc/ha.d/ha.cf")
     for action in ("reload", "restart"):
         assert "error: bcast late0: there is no network interface" in site.ask(f"heartbeat {action}")
-    assert "waiting for bcast late0" in site.do("heartbeat reload -F; heartbeat reload; heartbeat status")
+    assert "waiting for bcast late0" in site.transcript("heartbeat reload -F; heartbeat reload; heartbeat status")
     site.do("ip link add late0 up type bridge; ip address add 192.0.2.1/24 broadcast + dev late0")
     wait_status(site, "n1", lambda now: len(now.links) == 2 and not now.waiting_links)
 
@@ -126,7 +127,7 @@ def test_a_new_link_without_an_interface_needs_a_forced_reload(make):
 def test_corosync_waits_for_names_and_its_address(make, kind):
     site = make(engine="corosync", kind=kind)
     for name, node in site.lab.nodes.items():
-        for each in site.names:
+        for each in NAMES:
             site.do(f"sed -i 's/{node.address}/{name}\\nring1_addr: 192.0.2.{name[1]}/' {corosync.CONFIGURATION}", each)
     if kind is SystemdNode:  # n2 has the units of an installation, and n1 has only heartbeat.service
         place = "from host.install.compatibility_units import place; place(keeps_corosync=True)"
@@ -134,15 +135,15 @@ def test_corosync_waits_for_names_and_its_address(make, kind):
     for name, node in site.lab.nodes.items():
         with missing_address(node):
             with missing_names(node):
-                assert "waiting for the network" in site.do("heartbeat start", name)
-                assert "cancelled the start" in site.do("heartbeat stop", name)
+                assert "waiting for the network" in site.transcript("heartbeat start", name)
+                assert "cancelled the start" in site.transcript("heartbeat stop", name)
                 assert "waiting" not in site.ask("heartbeat status", name)
                 site.do("heartbeat start", name)
                 site.says("crm cluster health", "the host name n1 does not resolve", on=name)
             site.says("heartbeat status", "does not have the address", on=name)
     site.wait_online()
     site.says("crm cluster health", "n2 cannot use ring1 192.0.2.2: this machine does not have the address")
-    for name in site.names:
+    for name in NAMES:
         site.do(f"ip address add 192.0.2.{name[1]}/24 dev eth0", name)
     wait_healed(site, 2)
     site.says("ss -Htn state established", "192.0.2.2:694")

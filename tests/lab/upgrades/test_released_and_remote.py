@@ -5,7 +5,7 @@ import pytest
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from tests.lab import released
-from tests.lab.remote_nodes.test_remote_nodes import WAIT_S, Site
+from tests.lab.remote_nodes.test_remote_nodes import WAIT_S, RemoteCluster
 
 pytestmark = pytest.mark.lab
 
@@ -22,7 +22,7 @@ def test_downgraded_member_does_not_start_the_remote_service(commit, tmp_path):
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     with Lab.create([NEW, OLD]) as lab:
-        site = Site(lab)
+        site = RemoteCluster(lab)
         try:
             site.begin(fencing=True)
             goes_back(site, commands)

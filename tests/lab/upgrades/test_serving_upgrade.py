@@ -8,8 +8,9 @@ import pytest
 
 from lab.postgresql.cluster import missing
 from tests.lab import debian_package
-from tests.lab.debian_site import join_line, machines
+from tests.lab.debian_site import machines
 from tests.lab.manual_service import starts
+from tests.lab.plain_site import join_line
 from tests.lab.released import RELEASES
 from tests.lab.services.test_postgresql_manual import SHOP, sql, wait_served
 from tests.lab.upgrades.test_upgrade_page import versions

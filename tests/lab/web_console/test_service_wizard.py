@@ -8,8 +8,7 @@ from lab.namespaces.lab import Lab
 from lab.namespaces.systemd_node import SystemdNode, unavailable
 from tests.lab.conftest import ha_cf
 from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles
-from tests.lab.debian_site import DEADTIME_S
-from tests.lab.plain_site import PlainSite
+from tests.lab.plain_site import DEADTIME_S, PlainSite
 from tests.lab.web_console.test_console_links import press
 from tests.unit.console.chromium import DESK
 from tests.unit.console.served import log_in
@@ -33,8 +32,9 @@ def test_a_running_copy_is_reported_and_the_service_starts_on_the_local_node(tmp
         lab.write_cluster_files(
             ha_cf(NAMES, initdead=60).replace("deadtime 1\n", f"deadtime {DEADTIME_S}\n"), ENCRYPTED
         )
-        site = PlainSite(lab, (), {})
-        site.boot()
+        site = PlainSite(lab)
+        lab.boot()
+        lab.wait_for("the nodes have booted", lambda: all(node.has_booted() for node in lab.nodes.values()))
         site.wait_online()
         site.configure("property stonith-enabled=false")
         start_consoles(site.lab)
