@@ -5,7 +5,8 @@ from functools import partial
 
 from bench.service import ADDRESS
 from lab.namespaces.bmcs import LOGIN, Bmc
-from tests.lab.debian_site import Site, join_line
+from tests.lab.debian_site import Site
+from tests.lab.plain_site import join_line
 
 GROUP, SERVER = "g-web", "web"
 MONITOR_S = 10
