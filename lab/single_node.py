@@ -1,15 +1,13 @@
 """A single-node lab cluster that boots a real systemd."""
 
 import subprocess
-import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 from lab.namespaces.lab import Lab
-from lab.namespaces.node import HANGS_S
 from lab.namespaces.systemd_node import BARE, SystemdNode
+from lab.namespaces.waiting import wait_for
 
-_POLL_S = 0.05
 _NAME = "node1"
 _HA_CF = f"""\
 logfile /lab/ha-log
@@ -73,12 +71,3 @@ class Machine:
     def close(self) -> None:
         """Kill the node and remove its directory."""
         self._lab.close()
-
-
-def wait_for(what: str, holds: Callable[[], bool]) -> None:
-    """Poll until a condition is true. Raises AssertionError on timeout."""
-    deadline = time.monotonic() + HANGS_S
-    while not holds():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"timed out waiting until {what}") from TimeoutError()
-        time.sleep(_POLL_S)

@@ -7,7 +7,6 @@ host's enabled units, and it does not affect the host's systemd or kernel.
 import os
 import subprocess
 import sys
-import time
 from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import IO
 
 from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, HANGS_S, UMASK, LabError, Node
+from lab.namespaces.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
 SYSTEMD = Path("/lib/systemd/systemd")
@@ -203,11 +203,7 @@ class SystemdNode(Node):
 
     def _clear(self) -> None:
         super()._clear()
-        deadline = time.monotonic() + HANGS_S
-        while self._cgroup.exists() and not _remove(self._cgroup):
-            if time.monotonic() > deadline:
-                raise LabError(f"{self.name}: processes are left in {self._cgroup}")
-            time.sleep(0.01)
+        wait_for(f"{self._cgroup} is empty", lambda: not self._cgroup.exists() or _remove(self._cgroup), pause_s=0.01)
 
     def _start_holder(self, _plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> "subprocess.Popen[bytes]":
         self._cgroup.mkdir(exist_ok=True)

@@ -13,7 +13,7 @@ from functools import cached_property
 from lab.namespaces.lab import boottime
 from lab.postgresql import debian, machines
 from lab.postgresql.cluster import CLONE
-from lab.postgresql.faults import REACTION_S, NoReaction, Scenario, poll
+from lab.postgresql.faults import REACTION_S, NoReaction, Scenario, happens
 
 _RUNNING, _STOPPED, _MAINTENANCE = "with the resource running", "with the resource stopped", "in maintenance"
 _NODE_MAINTENANCE = "in node maintenance"
@@ -186,7 +186,7 @@ class Administrator(Scenario):
         self._expect(f"{name} is promoted", lambda: self._database.clients.primary() == name)
 
     def _expect(self, what: str, condition: Callable[[], bool]) -> None:
-        if not poll(condition, REACTION_S, pause_s=1):
+        if not happens(condition, REACTION_S, pause_s=1):
             raise NoReaction(f"not within {REACTION_S:.0f} s: {what}")
 
     def _health(self) -> str:

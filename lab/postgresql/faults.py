@@ -12,6 +12,8 @@ from contextlib import ExitStack, suppress
 
 from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import boottime
+from lab.namespaces.node import WaitTimeout
+from lab.namespaces.waiting import wait_for
 from lab.postgresql import machines
 from lab.postgresql.cluster import Database
 
@@ -91,7 +93,7 @@ class Faults(Scenario):
         time.sleep(0.5)
         self._lab.power_cut(former.name)
         self._firewall.clear()
-        if not poll(lambda: machines.is_rewinding(former), REACTION_S, pause_s=0.01):
+        if not happens(lambda: machines.is_rewinding(former), REACTION_S, pause_s=0.01):
             return f"power cut of the diverged primary {former.name}; no rewind was observed"
         machines.send_signal(former, "pg_rewind", signal.SIGSTOP)
         target = self._rng.choice(("rewinding node", "new primary", "pg_rewind"))
@@ -151,14 +153,14 @@ class Faults(Scenario):
 
     def _writes_resume(self, timeout_s: float) -> bool:
         since = boottime()
-        return poll(lambda: len(self._database.clients.commit_times(since)) > 1, timeout_s)
+        return happens(lambda: len(self._database.clients.commit_times(since)) > 1, timeout_s)
 
     def _expect_writes(self) -> None:
         if not self._writes_resume(REACTION_S):
             raise NoReaction(f"no commit for {REACTION_S:.0f} s during the fault of {self._victim_text}")
 
     def _expect_fencing(self) -> None:
-        if not poll(lambda: len(self._lab.fencings) > self._earlier_fencings, REACTION_S):
+        if not happens(lambda: len(self._lab.fencings) > self._earlier_fencings, REACTION_S):
             raise NoReaction(f"no node was fenced within {REACTION_S:.0f} s")
 
 
@@ -175,12 +177,14 @@ KINDS: dict[str, Callable[[Faults], str]] = {
 }
 
 
-def poll(condition: Callable[[], bool], timeout_s: float, pause_s: float = 0.2) -> bool:
-    """Return whether a condition became true in time."""
-    deadline = boottime() + timeout_s
-    while boottime() < deadline:
+def happens(condition: Callable[[], bool], timeout_s: float, pause_s: float = 0.2) -> bool:
+    """Return whether a condition becomes true in time. A node may go down while the condition is checked."""
+
+    def holds() -> bool:
         with suppress(*GONE):
-            if condition():
-                return True
-        time.sleep(pause_s)
+            return condition()
+        return False
+
+    with suppress(WaitTimeout):
+        return wait_for("a reaction", holds, timeout_s, pause_s=pause_s)
     return False

@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from lab.namespaces.node import WaitTimeout
 from lab.namespaces.systemd_node import unavailable
-from lab.single_node import Machine, wait_for
+from lab.namespaces.waiting import wait_for
+from lab.single_node import Machine
 from tests.lab.services.test_debian_services import ANSWERS, DATABASE, PREPARATION, UNITS
 
 LACKING = [
@@ -74,8 +76,9 @@ def wait_told(machine: Machine, pattern: str) -> None:
 
     try:
         wait_for(pattern, lambda: bool(re.search(pattern, status())))
-    except AssertionError as error:
-        raise AssertionError(f"{error}\n{status()}") from error
+    except WaitTimeout as error:
+        error.add_note(status())
+        raise
 
 
 def add(machine: Machine, name: str, agent: str) -> None:

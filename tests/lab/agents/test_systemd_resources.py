@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.systemd_node import unavailable
-from lab.single_node import Machine, wait_for
+from lab.namespaces.waiting import wait_for
+from lab.single_node import Machine
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
 

@@ -11,6 +11,7 @@ from lab.namespaces.lab import Lab, available
 from tests.lab import containers
 from tests.lab.conftest import KEYS
 from tests.lab.diagnosis import NO_FIREWALL, assert_identified, firewall
+from tests.lab.plain_site import PlainSite
 
 pytestmark = [
     pytest.mark.lab,
@@ -42,10 +43,6 @@ def configure(lab: Lab, lines: str) -> None:
     shell(lab, "crm -F configure load update -; crm cluster wait_for_startup 600", stdin=lines)
 
 
-def wait_for_output(lab: Lab, line: str, text: str) -> None:
-    lab.wait_for(f"'{line}' prints '{text}'", lambda: text in shell(lab, f"sleep 1; {line} || true"))
-
-
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     containers.require_podman()
@@ -58,7 +55,7 @@ def lab() -> Iterator[Lab]:
             containers.set_up(node)
         containers.add_image(lab["node2"], containers.IMAGE, containers.busybox({}, PROGRAMS))
         lab.start()
-        wait_for_output(lab, "crm_mon -1", "Online: [ node1 node2 ]")
+        PlainSite(lab).says("crm_mon -1", "Online: [ node1 node2 ]")
         configure(lab, f"primitive power stonith:fence_lab socket={lab.directory}/power pcmk_host_list='node1 node2'")
         configure(lab, "op_defaults timeout=120s")
         yield lab
@@ -86,7 +83,7 @@ def test_image_is_missing(lab):
 def test_running_container_crashes(lab):
     with shop(lab, "/bin/crashing"):
         shell(lab, "podman exec shop-podman-0 touch /crash || true", "node2")
-        wait_for_output(lab, "crm resource failures shop", "shop-podman-0")
+        PlainSite(lab).says("crm resource failures shop", "shop-podman-0")
         assert_identified(lab, r"panic: no heap, token=\*")
 
 
@@ -105,9 +102,9 @@ def test_replica_is_cut_off(lab):
         containers.add_image(node, "localhost/redis:7", containers.busybox({}, files))
         shell(lab, "install -d -o 999 /var/caches/caches-0 /var/caches/caches-1", node.name)
     configure(lab, REDIS)
-    wait_for_output(lab, "crm_mon -1", "Promoted node1")
+    PlainSite(lab).says("crm_mon -1", "Promoted node1")
     shell(lab, "crm -w configure delete first")
-    wait_for_output(lab, "sleep 3; crm cluster health", "cache is replicated")
+    PlainSite(lab).says("sleep 3; crm cluster health", "cache is replicated")
 
     shell(lab, firewall("forward", "tcp dport 6379 reject with tcp reset"), "node2")
     assert_identified(lab, "cache is not replicated .*node2")

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,8 @@ from lab.demo.command import NODES
 from lab.demo.lifecycle import EXAMPLE
 from lab.demo.loopback_cluster import LoopbackDemo
 from lab.namespaces.lab import available
-from lab.namespaces.node import COMMANDS
+from lab.namespaces.node import COMMANDS, WaitTimeout
+from lab.namespaces.waiting import wait_for
 
 ROOT = Path(__file__).parents[3]
 DEMO = [str(COMMANDS / "pacekeeper"), "demo"]
@@ -58,9 +60,8 @@ def left_of(directory: Path) -> list[str]:
 
 def wait_until_removed(directory: Path) -> None:
     """Wait until no process or file of a cluster remains in the directory, and remove it."""
-    deadline = time.monotonic() + 60
-    while left_of(directory) and time.monotonic() < deadline:
-        time.sleep(0.05)
+    with suppress(WaitTimeout):
+        wait_for("the cluster is removed", lambda: not left_of(directory), 60, pause_s=0.05)
     assert left_of(directory) == []
     directory.rmdir()
 

@@ -3,7 +3,6 @@
 import re
 import shutil
 import sys
-import time
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -13,7 +12,7 @@ from heartbeat.config.corosync_conf import parse, with_value
 from heartbeat.corosync.timeouts import read_timeouts
 from lab.namespaces import corosync
 from lab.namespaces.lab import Lab
-from tests.lab.plain_site import join_line
+from tests.lab.plain_site import PlainSite, join_line
 from tests.unit.heartbeat.corosync.test_quorum_settings import DOES_NOT_START, VOTES_NEEDED, conf
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(corosync.missing()), reason="Corosync is not installed")]
@@ -27,14 +26,6 @@ PROMISE = "resets this node when the node is cut off"
 
 def shell(node, line):
     return node.run(["sh", "-ec", line]).stdout
-
-
-def wait(lab, name, line, text):
-    def is_printed():
-        time.sleep(1)
-        return text in lab[name].run(["sh", "-c", line], check=False).stdout
-
-    lab.wait_for(f"'{line}' on {name} prints '{text}'", is_printed, 240)
 
 
 @pytest.mark.long(seconds=25, watches=SETTINGS)
@@ -51,7 +42,7 @@ def test_corosync_interprets_its_file_as_pacekeeper_does():
                 assert node.run(["timeout", "60", "/usr/sbin/corosync", "-f"], check=False).returncode == 20, options
                 continue
             node.run(["/usr/sbin/corosync"])
-            wait(lab, "n1", "/usr/sbin/corosync-quorumtool -s", "Total votes")
+            PlainSite(lab).says("/usr/sbin/corosync-quorumtool -s", "Total votes", on="n1")
             said = shell(node, "/usr/sbin/corosync-quorumtool -s || :; /usr/sbin/corosync-cmapctl runtime.config.totem")
             timeouts = read_timeouts(parse(text))
             assert int(re.search(r"Quorum: +(\d+)", said)[1]) == needed[0], options
@@ -80,7 +71,7 @@ def with_watchdogs(members, spare):
             stack.callback(device.kill)
             assert device.stdout.readline() == "ready\n"
         lab.start(members)
-        wait(lab, "n1", "crm_mon -1", f"Online: [ {' '.join(members)} ]")
+        PlainSite(lab).says("crm_mon -1", f"Online: [ {' '.join(members)} ]", on="n1")
         for line in (
             "property fencing-watchdog-timeout=-1",
             "primitive app ocf:pacekeeper:Dummy",
@@ -88,14 +79,14 @@ def with_watchdogs(members, spare):
             "location second app 50: n1",
         ):
             shell(lab["n1"], f"crm configure {line}")
-        wait(lab, "n1", "crm_resource --locate -r app", "on: n3")
+        PlainSite(lab).says("crm_resource --locate -r app", "on: n3", on="n1")
         yield lab
 
 
 def wait_for_timeout(lab, names, seconds):
     for name in names:
-        wait(lab, name, "grep watchdog.retimed /var/log/ha-log", f"is {seconds} s")
-        wait(lab, name, "heartbeat status", PROMISE)
+        PlainSite(lab).says("grep watchdog.retimed /var/log/ha-log", f"is {seconds} s", on=name)
+        PlainSite(lab).says("heartbeat status", PROMISE, on=name)
 
 
 @needs_devices
@@ -109,5 +100,5 @@ def test_watchdog_fencing_survives_a_join_a_new_device_and_the_loss_of_half_the_
         wait_for_timeout(lab, ["n1", "n2", "n3", "n4"], 40)
         for name in ("n3", "n4"):
             lab[name].unplug()
-        wait(lab, "n1", "crm_resource --locate -r app", "on: n1")
+        PlainSite(lab).says("crm_resource --locate -r app", "on: n1", on="n1")
         assert [lab[name].is_on for name in ("n1", "n2", "n3", "n4")] == [True, True, False, False]

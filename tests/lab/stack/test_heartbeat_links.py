@@ -5,10 +5,8 @@ import re
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 import pytest
@@ -17,6 +15,7 @@ from heartbeat.messages import Status, StatusQuery
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 from lab.namespaces.node import HANGS_S
+from lab.namespaces.waiting import wait_for
 from tests.unit.heartbeat.fake_child import TICK_VARIABLE
 
 pytestmark = [
@@ -25,18 +24,6 @@ pytestmark = [
 ]
 
 ROOT = Path(__file__).parents[3]
-T = TypeVar("T")
-
-
-def wait_for(what: str, look: Callable[[], T | None]) -> T:
-    """What `look` finds, as soon as it finds something."""
-    deadline = time.monotonic() + HANGS_S
-    while time.monotonic() < deadline:
-        found = look()
-        if found:
-            return found
-        time.sleep(0.02)
-    raise TimeoutError(f"not within {HANGS_S:g} s: {what}")
 
 
 class Cabled:

@@ -9,7 +9,8 @@ import sys
 import pytest
 
 from heartbeat.file_changes import NarrowPath
-from tests.lab.stack.test_heartbeat_links import Cabled, cabled, ip, wait_for
+from lab.namespaces.waiting import wait_for
+from tests.lab.stack.test_heartbeat_links import Cabled, cabled, ip
 from tests.unit.heartbeat.fake_child import LARGE, TICK_VARIABLE
 
 __all__ = ["cabled"]

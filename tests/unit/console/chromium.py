@@ -8,13 +8,13 @@ import os
 import shutil
 import subprocess
 import tempfile
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from lab.namespaces.node import HANGS_S
+from lab.namespaces.waiting import wait_for
 
 PROGRAM = shutil.which("chromium")
 _OPTIONS = (
@@ -173,17 +173,12 @@ class Window:
 
     def wait_until(self, expression: str) -> Any:
         """Return what a script finds, once that is anything."""
-        deadline = time.monotonic() + HANGS_S
         try:
-            while not (found := self.tell(expression)):
-                if time.monotonic() > deadline:
-                    raise TimeoutError(f"the page did not reach the expected state within {HANGS_S:g} s")
-                time.sleep(_LOOK_S)
+            return wait_for("the expected state of the page", lambda: self.tell(expression), HANGS_S, pause_s=_LOOK_S)
         except BaseException as error:  # that a test's time is over, too
             error.add_note(f"waited for: {expression}")
             error.add_note(self.tell("location + '\\n' + document.body?.innerText"))
             raise
-        return found
 
     def wait_for(self, text: str) -> None:
         """Return once the page says so, be it in what is folded."""

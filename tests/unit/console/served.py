@@ -19,6 +19,7 @@ from console.web.server import configuration
 from crmd.messages import CibChanged
 from crmd.wire import encode
 from ipc.transport import unix_sockets
+from lab.namespaces.waiting import wait_for
 from tests.unit.console.chromium import Window
 from tests.unit.console.living import House, house, user_line
 
@@ -43,8 +44,7 @@ class Served:
         found: dict[str, tuple[UserFeed, object]] = vars(self.here.subjects)["_sights"]
         followers = [(sight.follower, sight.follower.number) for sight, _ in found.values()]
         self.do(self.here.controller.change, document)
-        while any(follower.number == number for follower, number in followers):
-            time.sleep(0.01)
+        wait_for("all followers have the change", lambda: all(each.number != number for each, number in followers))
 
     def changed_by(self, user: str, document: str) -> None:
         """Somebody changes it, which is told as a patch."""
@@ -67,8 +67,7 @@ class Served:
         """Show root the first page, which follows the cluster by then."""
         window.open(self.way_in())
         window.wait_until("!!document.querySelector('main .sentence')")
-        while not self.sight().streams:
-            time.sleep(0.01)
+        wait_for("the page has opened its stream", lambda: self.sight().streams)
 
     def way_in(self) -> str:
         """An address that lets in root, once."""

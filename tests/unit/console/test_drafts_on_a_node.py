@@ -9,12 +9,13 @@ from pathlib import Path
 import httpx2
 import pytest
 
+from lab.namespaces.waiting import wait_for
 from manage.frontend.actions.preview_validation import NOT_CHECKED
 from tests.unit.console.browsing import looks_again
 from tests.unit.console.drafting import Forms
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_pages import words
-from tests.unit.crmd.daemon.test_node_on_loopback import Node, shell, wait_for
+from tests.unit.crmd.daemon.test_node_on_loopback import Node, shell
 
 pytestmark = pytest.mark.slow
 FROM_HERE = {"origin": HOST}
@@ -64,7 +65,7 @@ def test_applying_a_draft_respects_the_acl(tmp_path: Path) -> None:
 
     node.start()
     try:
-        wait_for(node.is_idle)
+        wait_for("the node is idle", node.is_idle)
         for line in LISTS:
             shell(node, "configure", *line.split())
         asyncio.run(play())

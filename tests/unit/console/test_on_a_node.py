@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from crmd.serving.cluster_summary import HISTORIES_MIN
+from lab.namespaces.waiting import wait_for
 from tests.unit.console.living import house
 from tests.unit.console.test_emergencies import Person
 from tests.unit.console.test_live import done
 from tests.unit.console.test_status_page import says_soon
-from tests.unit.crmd.daemon.test_node_on_loopback import Node, shell, wait_for
+from tests.unit.crmd.daemon.test_node_on_loopback import Node, shell
 
 pytestmark = pytest.mark.slow
 
@@ -30,10 +31,13 @@ def test_a_service_is_stopped_started_and_restarted(tmp_path: Path) -> None:
 
     node.start()
     try:
-        wait_for(node.is_idle)
+        wait_for("the node is idle", node.is_idle)
         asyncio.run(play())
         assert node.story.read_text().split() == ["start", "stop", "start", "stop", "start", "stop"]
-        wait_for(lambda: "done for console (root from" in (node.directories.log / "ha-log").read_text())
+        wait_for(
+            "the change is logged",
+            lambda: "done for console (root from" in (node.directories.log / "ha-log").read_text(),
+        )
     finally:
         node.close()
 
@@ -59,7 +63,7 @@ def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path
 
     node.start()
     try:
-        wait_for(node.is_idle)
+        wait_for("the node is idle", node.is_idle)
         shell(node, "-F", "-w", "configure", "load", "update", str(tmp_path / "more.crm"))
         asyncio.run(play())
     finally:

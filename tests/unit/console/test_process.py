@@ -8,7 +8,6 @@ import socket
 import ssl
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import httpx2
@@ -17,6 +16,7 @@ import msgspec
 from console.privileged.main_loop import Console
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from lab.namespaces.waiting import wait_for
 from tests.unit.console.test_certificate_addresses import virtual_ip
 
 WITHOUT_RIGHTS = "nobody"
@@ -77,8 +77,7 @@ def test_a_new_virtual_ip_gets_a_certificate_without_a_restart(tmp_path: Path) -
             web_process = children(privileged.pid)
             resources = f"<resources>{virtual_ip(77)}</resources>"
             (places.cib / "cib.xml").write_text(f"<cib><configuration>{resources}</configuration></cib>")
-            while "192.0.2.77" not in certified_names():
-                time.sleep(0.1)
+            wait_for("the certificate has the new address", lambda: "192.0.2.77" in certified_names(), pause_s=0.1)
             assert children(privileged.pid) == web_process
         finally:
             privileged.terminate()

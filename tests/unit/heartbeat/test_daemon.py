@@ -8,9 +8,8 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 import pytest
@@ -19,24 +18,11 @@ from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import Status, StatusQuery
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+from lab.namespaces.waiting import wait_for
 from tests.unit.heartbeat.fake_child import BUSY, LARGE, TICK_VARIABLE
 
 ROOT = Path(__file__).parents[3]
 PATIENCE_S = 120.0
-
-
-T = TypeVar("T")
-
-
-def wait_for(what: str, look: Callable[[], T | None]) -> T:
-    """What `look` finds, as soon as it finds something."""
-    deadline = time.monotonic() + PATIENCE_S
-    while time.monotonic() < deadline:
-        found = look()
-        if found:
-            return found
-        time.sleep(0.01)
-    raise TimeoutError(f"not within {PATIENCE_S:g} s: {what}")
 
 
 class Node:

@@ -10,7 +10,8 @@ from host import log_rotation
 from host.install.system_files import REOPEN_LOGS, settings, units
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.linux_distribution import DEBIAN, SUSE
-from tests.unit.heartbeat.test_daemon import nodes, wait_for  # noqa: F401
+from lab.namespaces.waiting import wait_for
+from tests.unit.heartbeat.test_daemon import nodes  # noqa: F401
 
 PROGRAMS = Path("/opt/bin")
 

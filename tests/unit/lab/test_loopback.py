@@ -4,13 +4,13 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from lab.loopback import LoopbackCluster
+from lab.namespaces.waiting import wait_for
 
 NODE = "node1"
 SCANS = 100
@@ -45,10 +45,7 @@ def spawn(cluster):
 
 def test_process_is_killed_after_its_main_thread_has_exited(cluster, spawn):
     process = spawn(sys.executable, "-c", LONE_THREAD)
-    deadline = time.monotonic() + 30
-    while "State:\tZ" not in Path(f"/proc/{process.pid}/status").read_text():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    wait_for("the main thread has exited", lambda: "State:\tZ" in Path(f"/proc/{process.pid}/status").read_text(), 30)
     cluster.kill(NODE)
     assert process.wait(timeout=10) == -signal.SIGKILL
 

@@ -15,7 +15,7 @@ from crmd.client import ClientError
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.remote_messages import Inspected
 from host.health.database_replication import about_replication, replication_findings
-from lab.single_node import wait_for
+from lab.namespaces.waiting import wait_for
 from manage.replication.promotable_instances import Instance
 from manage.replication.redis import RedisState
 from manage.replication.replica_sync_state import Reading, Sync, judge_replicas

@@ -7,7 +7,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -16,6 +15,7 @@ from unittest.mock import Mock
 import psutil
 import pytest
 
+from lab.namespaces.waiting import wait_for
 from lrmd.saved_state_files import process_start_time
 from ocf import processes
 from ocf.lib import process_table
@@ -44,10 +44,7 @@ def spawn():
 
 
 def wait_for_zombie(pid):
-    deadline = time.monotonic() + 30
-    while psutil.Process(pid).status() != psutil.STATUS_ZOMBIE:
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    wait_for(f"process {pid} is a zombie", lambda: psutil.Process(pid).status() == psutil.STATUS_ZOMBIE, 30)
 
 
 def test_properties_of_a_process(spawn, tmp_path):

@@ -29,6 +29,7 @@ from crmd.wire import decode_reply, encode
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.log_file import LogFile
 from ipc.log.record import Note
+from lab.namespaces.waiting import wait_for
 from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmd.clients.test_client_api import Node, node
 
@@ -297,11 +298,8 @@ def test_proxy_runs_while_a_port_is_configured(tmp_path: Path) -> None:
     script = f'echo "began $*" >>{story}; cat; echo "ended" >>{story}'
     port = RemotePort("n1", notes.append, ["sh", "-c", script, "sh"])
 
-    def wait_for(text: str) -> None:
-        end = time.monotonic() + 60
-        while not story.exists() or not story.read_text().endswith(text):
-            assert time.monotonic() < end
-            time.sleep(0.01)
+    def wait_for_story(text: str) -> None:
+        wait_for(f"the story ends with {text}", lambda: story.exists() and story.read_text().endswith(text), 60)
 
     async def live() -> None:
         port.follow(dict[str, str]().get)
@@ -309,11 +307,11 @@ def test_proxy_runs_while_a_port_is_configured(tmp_path: Path) -> None:
         await asyncio.sleep(0.05)
         assert not story.exists()
         port.follow({"remote-tls-port": "9898", "remote-clear-port": "9999"}.get)
-        await asyncio.to_thread(wait_for, "began 9898 n1\n")
+        await asyncio.to_thread(wait_for_story, "began 9898 n1\n")
         port.follow({"remote-tls-port": "70000"}.get)
         await asyncio.sleep(0.05)
         port.follow({"remote-tls-port": "4711"}.get)
-        await asyncio.to_thread(wait_for, "began 4711 n1\n")
+        await asyncio.to_thread(wait_for_story, "began 4711 n1\n")
         keeping.cancel()
         await asyncio.gather(keeping, return_exceptions=True)
 

@@ -7,8 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -17,6 +16,7 @@ from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
 from ipc.files.node_directories import NodeDirectories
+from lab.namespaces.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -129,19 +129,12 @@ def shell(node: Node, *words: str) -> str:
     return subprocess.run(command, env=environment, cwd=ROOT, capture_output=True, text=True, check=True).stdout
 
 
-def wait_for(what: Callable[[], bool], seconds: float = 120) -> None:
-    end = time.monotonic() + seconds
-    while not what():
-        assert time.monotonic() < end, "it did not come about in time"
-        time.sleep(0.05)
-
-
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[Node]:
     it = Node(tmp_path)
     it.start()
     try:
-        wait_for(it.is_idle)
+        wait_for("the node is idle", it.is_idle)
         yield it
     finally:
         it.close()
@@ -161,7 +154,7 @@ def test_resources_survive_crmd_and_lrmd_crashes(node: Node) -> None:
         def is_back(name: str = process, old: int = before) -> bool:
             return node.pid(name) not in (0, old) and node.is_idle()
 
-        wait_for(is_back)
+        wait_for("the node is back", is_back)
     assert node.story.read_text().split() == ["start"]
 
 
@@ -169,7 +162,7 @@ def test_crm_history_shows_actions_and_reasons(node: Node) -> None:
     def told(*words: str) -> str:
         return shell(node, "history", *words)
 
-    wait_for(lambda: "complete" in told("transitions"))
+    wait_for("a transition is complete", lambda: "complete" in told("transitions"))
     # Not always 1: the DC may have decided about its empty configuration before haresources was imported.
     listed = re.fullmatch(r" +(\d+)  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
     assert listed
@@ -194,11 +187,11 @@ def test_only_non_reloadable_parameters_cause_a_restart(node: Node) -> None:
             client.apply((Request("modify", section="resources", xml=reloading(**values), allow_create=True),))
 
     configure(file="/a", level="1")
-    wait_for(lambda: story_is("start") and node.is_idle())
+    wait_for("the start", lambda: story_is("start") and node.is_idle())
     configure(file="/a", level="2")
-    wait_for(lambda: story_is("start", "reload-agent-2") and node.is_idle())
+    wait_for("the reload", lambda: story_is("start", "reload-agent-2") and node.is_idle())
     configure(file="/b", level="2")
-    wait_for(lambda: story_is("start", "reload-agent-2", "stop", "start") and node.is_idle())
+    wait_for("the restart", lambda: story_is("start", "reload-agent-2", "stop", "start") and node.is_idle())
 
 
 def reloading(**values: str) -> bytes:
@@ -213,6 +206,6 @@ def reloading(**values: str) -> bytes:
 def test_when_heartbeat_dies_everything_is_stopped_and_all_processes_end(node: Node) -> None:
     children = [node.pid("crmd"), node.pid("lrmd")]
     node.kill("heartbeat")
-    wait_for(lambda: not node.active.exists())
-    wait_for(lambda: all(is_gone(pid) for pid in children))
+    wait_for("the resource has stopped", lambda: not node.active.exists())
+    wait_for("the children have exited", lambda: all(is_gone(pid) for pid in children))
     assert node.story.read_text().split() == ["start", "stop"]

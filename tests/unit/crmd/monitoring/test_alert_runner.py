@@ -18,6 +18,7 @@ from crmd.alerts.agent_runner import MARK, MARK_PREFIX, AlertEnded, AlertRun, ru
 from crmd.alerts.dispatcher import AlertDispatcher
 from crmd.events import CibReplaced, ExecutorGone
 from ipc.files.node_directories import NodeDirectories
+from lab.namespaces.waiting import wait_for
 from tests.unit.crmd.monitoring.test_alerts import document, pairs, view
 
 WAIT_S = 60
@@ -78,10 +79,7 @@ def test_hung_agent_is_killed_with_its_children(place: Path) -> None:
     text = "#!/bin/sh\nsetsid sh -c 'sleep 300 & sleep 300' &\nyes | tail -c 100000\n"
     ended = run(wanted(script(place, text), timeout_ms=500))
     assert ended.problem == "timed out after 500 ms and was killed"
-    end = time.monotonic() + WAIT_S
-    while marked():
-        assert time.monotonic() < end
-        time.sleep(0.01)
+    wait_for("the processes have exited", lambda: not marked(), WAIT_S)
 
 
 def test_background_children_do_not_delay_completion(place: Path) -> None:
@@ -115,10 +113,7 @@ def told(place: Path, configured: str, views: int, notes: list, until: int) -> l
         await asyncio.gather(running, return_exceptions=True)
 
     asyncio.run(live())
-    end = time.monotonic() + WAIT_S
-    while len(written()) < until:
-        assert time.monotonic() < end, notes
-        time.sleep(0.01)
+    wait_for(f"{until} lines are written; notes: {notes}", lambda: len(written()) >= until, WAIT_S)
     return written()
 
 
@@ -192,10 +187,7 @@ def test_no_alert_agent_outlives_a_node_stop(place: Path, monkeypatch: pytest.Mo
     wanted_one = wanted(script(place, f"#!/bin/sh\ntouch {begun}\nsleep 300\n"))
     running = threading.Thread(target=run, args=(wanted_one,))
     running.start()
-    end = time.monotonic() + WAIT_S
-    while not begun.exists():
-        assert time.monotonic() < end
-        time.sleep(0.01)
+    wait_for("the agent has begun", begun.exists, WAIT_S)
     worker.give_up()
     running.join(WAIT_S)
     assert not running.is_alive()

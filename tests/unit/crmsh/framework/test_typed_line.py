@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import threading
-import time
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.shell.interactive import BackgroundMetadataCache, SecretFilteringHistory
 from crmsh.shell.syntax_hints import LINES_MAX, hint_for, spans
+from lab.namespaces.waiting import wait_for
 from manage.agents.metadata import AgentMetadata
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
@@ -103,10 +103,7 @@ def test_slow_agent_does_not_block_typing(monkeypatch: pytest.MonkeyPatch) -> No
     ask = BackgroundMetadataCache(lambda: ready.append(True))
     assert ask("ocf", "test", "Slow") is None
     may_answer.set()
-    end = time.monotonic() + 60
-    while not ready:
-        assert time.monotonic() < end
-        time.sleep(0.02)
+    wait_for("the answer is ready", lambda: ready, 60)
     assert ask("ocf", "test", "Slow") is known
     assert len(ready) == 1
 

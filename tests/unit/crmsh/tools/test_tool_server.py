@@ -10,7 +10,6 @@ import socket
 import struct
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -19,6 +18,7 @@ import pytest
 
 from crmsh import warm
 from crmsh.warm.worker import CallerInput
+from lab.namespaces.waiting import wait_for
 
 ROOT = Path(warm.__file__).parent.parent.parent
 WAIT_S = 120.0
@@ -71,10 +71,7 @@ class Place:
         """Start the process that has the tools; `first` is done before."""
         program = f"{SERVER}{first}\nserver.main()"
         self.server = subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, env=self.environment)
-        deadline = time.monotonic() + WAIT_S
-        while not (self.run_directory / "tools.socket").exists() or not self.workers():
-            assert time.monotonic() < deadline
-            time.sleep(0.01)
+        wait_for("a worker", lambda: (self.run_directory / "tools.socket").exists() and self.workers(), WAIT_S)
 
     def workers(self) -> list[int]:
         """The processes that wait for calls or carry them out."""
@@ -329,18 +326,12 @@ def _children(pid: int) -> list[int]:
 
 
 def _written(mark: Path) -> int:
-    deadline = time.monotonic() + WAIT_S
-    while not (mark.exists() and (text := mark.read_text())):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    text = wait_for(f"{mark} is written", lambda: mark.exists() and mark.read_text(), WAIT_S)
     return int(text)
 
 
 def _gone(pid: int) -> None:
-    deadline = time.monotonic() + WAIT_S
-    while Path(f"/proc/{pid}").exists():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    wait_for(f"process {pid} has exited", lambda: not Path(f"/proc/{pid}").exists(), WAIT_S)
 
 
 def _directory(pid: int) -> str:

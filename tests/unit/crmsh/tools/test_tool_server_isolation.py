@@ -12,7 +12,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -22,6 +21,7 @@ import pytest
 from crmsh import warm
 from crmsh.tools import cibadmin
 from host.commands import DAEMONS, WARM_TOOLS
+from lab.namespaces.waiting import wait_for
 from tests.unit.crmsh.samples import TWO_NODES
 
 ROOT = Path(warm.__file__).parent.parent.parent
@@ -94,10 +94,7 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     command = [sys.executable, "-P", "-s", "-m", "crmsh.warm"]
     environment = {"PACEKEEPER_RUN_DIR": str(place / "run"), "PYTHONPATH": str(ROOT)}
     with subprocess.Popen(command, stdin=subprocess.PIPE, env=environment) as server:
-        end = time.monotonic() + WAIT_S
-        while not (place / "run/tools.socket").exists():
-            assert time.monotonic() < end
-            time.sleep(0.02)
+        wait_for("the server listens", (place / "run/tools.socket").exists, WAIT_S)
         yield place
         server.communicate(timeout=WAIT_S)
 
