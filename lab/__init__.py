@@ -1,6 +1,7 @@
 """Runs or simulates a whole cluster on one machine.
 
 - `namespaces`: real daemons on nodes made of Linux namespaces, for the demo, tests and experiments
+- `testbed`: fault injectors, systemd nodes and recovery checks for `namespaces`
 - `loopback`: real daemons on loopback addresses, which needs no root privileges
 - `demo`: the demo, which measures the failover of a web service, and the playground, a shell on the same cluster
 - `soak`: injects faults into a real cluster for hours

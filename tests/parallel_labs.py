@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import xdist
 
-from lab.namespaces.systemd_node import own_cgroup
+from lab.testbed.systemd_node import own_cgroup
 from tests import cpu_time, results
 
 BUSY_MAX = 0.9

@@ -20,11 +20,11 @@ from heartbeat.config.initial_timeouts import FAST, InitialTimeouts
 from heartbeat.messages import Engine
 from host.joining import initial_config
 from host.joining.messages import Interface
-from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import Lab, available, boottime
 from lab.namespaces.node import COMMANDS, HANGS_S, INTERFACE, PREFIX, Node
 from lab.postgresql.clients import HBA_RULE, UNAVAILABLE, Clients
 from lab.soak.cluster import ADDRESS, KEYS
+from lab.testbed.fault_scheduling import GONE
 
 RESOURCE = "db"
 CLONE = "dbs"

@@ -10,12 +10,12 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 
-from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import boottime
 from lab.namespaces.node import WaitTimeout
 from lab.namespaces.waiting import wait_for
 from lab.postgresql import machines
 from lab.postgresql.cluster import Database
+from lab.testbed.fault_scheduling import GONE
 
 REACTION_S = 90.0
 """How long a fault waits for a reaction of the cluster."""

@@ -11,7 +11,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import Lab, boottime
 from lab.namespaces.node import CommandFailed, WaitTimeout
 from lab.postgresql import administrator, debian, faults
@@ -19,6 +18,7 @@ from lab.postgresql.administrator import Administrator
 from lab.postgresql.cluster import Database
 from lab.postgresql.faults import Faults, NoReaction
 from lab.postgresql.machines import Firewall
+from lab.testbed.fault_scheduling import GONE
 
 RECOVERY_S = 240.0
 KINDS = (*faults.KINDS, *administrator.KINDS)

@@ -10,12 +10,13 @@ from pathlib import Path
 
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.messages import Engine
-from lab.namespaces import containers, corosync
+from lab.namespaces import corosync
 from lab.namespaces.node import LabError
 from lab.soak.cluster import Site, lacking
 from lab.soak.combined import CombinedSite
 from lab.soak.report import as_json, as_text
 from lab.soak.runner import Soak
+from lab.testbed import containers
 
 NOT_HERE = 3
 """The exit code if this machine lacks a prerequisite."""

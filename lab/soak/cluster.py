@@ -8,12 +8,12 @@ import threading
 from pathlib import Path
 
 from heartbeat.messages import Engine
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
-from lab.namespaces.machine_faults import MachineFaults
 from lab.namespaces.node import LabError, Node
 from lab.soak.client import read_acknowledged
 from lab.soak.report import Writes
+from lab.testbed.journal import double_starts, read
+from lab.testbed.machine_faults import MachineFaults
 
 ADDRESS = "172.16.20.100"
 SERVICE = "service"

@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
-from lab.namespaces import containers
 from lab.namespaces.lab import AGENTS, boottime
 from lab.namespaces.node import Node
-from lab.namespaces.remote_nodes import DAEMON, add_machine
 from lab.soak import ledger
 from lab.soak.client import PATIENCE_S, read_acknowledged
 from lab.soak.cluster import MARKERS, SERVICE, Site
 from lab.soak.report import Writes
+from lab.testbed import containers
+from lab.testbed.remote_nodes import DAEMON, add_machine
 
 REMOTE = "remote1"
 GUEST = "guest"

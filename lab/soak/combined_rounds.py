@@ -4,12 +4,12 @@ import contextlib
 import random
 from dataclasses import replace
 
-from lab.namespaces.fault_scheduling import GONE, weighted
-from lab.namespaces.machine_faults import MACHINE_FAULTS
 from lab.namespaces.node import Node
-from lab.namespaces.remote_nodes import DAEMON
 from lab.soak.combined import BUNDLE, GUEST, REMOTE, CombinedSite
 from lab.soak.rounds import ASKS_S, Round, RoundRunner, SoakFault
+from lab.testbed.fault_scheduling import GONE, weighted
+from lab.testbed.machine_faults import MACHINE_FAULTS
+from lab.testbed.remote_nodes import DAEMON
 
 MEMBERS_ONLY = ("restart", "by_hand", *MACHINE_FAULTS)
 

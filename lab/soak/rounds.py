@@ -9,10 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from heartbeat.messages import Engine
-from lab.namespaces.fault_scheduling import GONE, Agenda, weighted
-from lab.namespaces.machine_faults import COPY_FAULTS, MACHINE_FAULTS
 from lab.namespaces.node import LabError, Node
 from lab.soak.cluster import MARKERS, SERVICE, Site
+from lab.testbed.fault_scheduling import GONE, Agenda, weighted
+from lab.testbed.machine_faults import COPY_FAULTS, MACHINE_FAULTS
 
 FAULTS = (
     ("power", 4),

@@ -15,13 +15,13 @@ import msgspec
 from crmd.incidents.records import Outage
 from lab.namespaces.lab import boottime
 from lab.namespaces.node import LabError
-from lab.namespaces.recovery_checks import POLL_S, NotSettled, RecoveryChecker
 from lab.soak.client import PATIENCE_S
 from lab.soak.cluster import MARKERS, SERVICE, Site
 from lab.soak.combined import CombinedSite
 from lab.soak.combined_rounds import CombinedRoundRunner
 from lab.soak.report import RoundResult, SoakResult
 from lab.soak.rounds import Round, RoundRunner, draw
+from lab.testbed.recovery_checks import POLL_S, NotSettled, RecoveryChecker
 
 REST_S = 180.0
 """The time allowed for recovery. It covers two attempts of a slow fence device and the 60 s failure timeout."""

@@ -11,10 +11,10 @@ import pytest
 
 from heartbeat.messages import Engine
 from lab.namespaces import corosync
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S
 from lab.status_recorder import StatusRecorder, StatusSample
+from lab.testbed.journal import double_starts, read
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
 from tests.results import NO_RETRY

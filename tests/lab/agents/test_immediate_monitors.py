@@ -7,10 +7,10 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.namespaces.systemd_node import unavailable
 from lab.namespaces.waiting import wait_for
 from lab.postgresql.cluster import Database, cluster, missing
-from lab.single_node import Machine
+from lab.testbed.single_node import Machine
+from lab.testbed.systemd_node import unavailable
 from tests.lab import released
 from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 

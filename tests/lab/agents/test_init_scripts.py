@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.node import WaitTimeout
-from lab.namespaces.systemd_node import unavailable
 from lab.namespaces.waiting import wait_for
-from lab.single_node import Machine
+from lab.testbed.single_node import Machine
+from lab.testbed.systemd_node import unavailable
 from tests.lab.services.test_debian_services import ANSWERS, DATABASE, PREPARATION, UNITS
 
 LACKING = [

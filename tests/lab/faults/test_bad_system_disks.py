@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from lab.namespaces.disk_faults import CONDITIONS, LOG, RUN, STATE, NodeDisk
-from lab.namespaces.remote_nodes import add_machine
+from lab.testbed.disk_faults import CONDITIONS, LOG, RUN, STATE, NodeDisk
+from lab.testbed.remote_nodes import add_machine
 from tests.lab.conftest import KEYS, ha_cf
 
 WATCHES = ("ipc/files/", "ipc/log/", "lrmd/saved_state_files.py", "host/health/cluster_directories.py")

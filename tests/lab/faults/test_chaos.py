@@ -12,12 +12,12 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from lab.namespaces.chaos import Chaos
-from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import Lab
-from lab.namespaces.machine_faults import COPY_FAULTS, MACHINE_FAULTS
 from lab.namespaces.node import HANGS_S, LabError
-from lab.namespaces.recovery_checks import NotSettled, RecoveryChecker
+from lab.testbed.chaos import Chaos
+from lab.testbed.fault_scheduling import GONE
+from lab.testbed.machine_faults import COPY_FAULTS, MACHINE_FAULTS
+from lab.testbed.recovery_checks import NotSettled, RecoveryChecker
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from lab.namespaces.journal import double_starts, read, starts
 from lab.namespaces.lab import Lab, available
 from lab.probe import boottime_ms
+from lab.testbed.journal import double_starts, read, starts
 from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, TestCluster, cib, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.namespaces.disk_faults import CONDITIONS, LOG, NodeDisk
 from lab.namespaces.node import LabError
+from lab.testbed.disk_faults import CONDITIONS, LOG, NodeDisk
 
 pytestmark = pytest.mark.lab
 

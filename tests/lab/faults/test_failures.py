@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from lab.namespaces.journal import read, starts
 from lab.namespaces.node import Node
 from lab.probe import boottime_ms
+from lab.testbed.journal import read, starts
 from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, TestCluster, ha_cf
 
 pytestmark = pytest.mark.lab

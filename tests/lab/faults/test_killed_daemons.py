@@ -2,11 +2,11 @@
 
 import pytest
 
-from lab.namespaces.journal import read
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
-from lab.namespaces.remote_nodes import add_machine
-from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
+from lab.testbed.journal import read
+from lab.testbed.remote_nodes import add_machine
+from lab.testbed.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import KEYS, ha_cf
 from tests.run import ROOT
 

@@ -4,10 +4,10 @@ import time
 
 import pytest
 
-from lab.namespaces.journal import read, starts
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.recovery_checks import LOG
 from lab.probe import boottime_ms
+from lab.testbed.journal import read, starts
+from lab.testbed.recovery_checks import LOG
 from tests.lab.conftest import KEYS, RESOURCES, TestCluster, cib, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -17,11 +17,11 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.fault_scheduling import GONE, Agenda
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import CLIENT_ADDRESS, boottime
-from lab.namespaces.networkd_node import SECOND_NETWORK, NetworkdNode
-from lab.namespaces.recovery_checks import ALARMS
+from lab.testbed.fault_scheduling import GONE, Agenda
+from lab.testbed.journal import double_starts, read
+from lab.testbed.networkd_node import SECOND_NETWORK, NetworkdNode
+from lab.testbed.recovery_checks import ALARMS
 from tests.lab.debian_site import Site, machines
 from tests.lab.plain_site import join_line
 from tests.seeds import BULK, first_seed

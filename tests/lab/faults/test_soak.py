@@ -4,10 +4,11 @@ from contextlib import closing
 
 import pytest
 
-from lab.namespaces import containers, corosync
+from lab.namespaces import corosync
 from lab.soak.cluster import ADDRESS, PLACE, Site, lacking
 from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
 from lab.soak.runner import Soak
+from lab.testbed import containers
 from tests.seeds import BULK, first_seed
 
 pytestmark = pytest.mark.lab

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.bmcs import Bmc, simulated_bmcs
+from lab.testbed.bmcs import Bmc, simulated_bmcs
 from tests.lab import power_devices
 from tests.lab.debian_site import Site, machines
 from tests.lab.health.test_health_diagnosis_on_debian import tells

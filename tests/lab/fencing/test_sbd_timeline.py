@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from lab.namespaces.sbd_pair import DISK, NODES, SbdPair, sbd_pair, unavailable
+from lab.testbed.sbd_pair import DISK, NODES, SbdPair, sbd_pair, unavailable
 
 WATCHES = ("stonith/timeline.py", "manage/actions/sbd_delays.py", "host/health/sbd_delay_checks.py")
 pytestmark = pytest.mark.lab

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read
 from lab.probe import boottime_ms
+from lab.testbed.journal import read
 from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, TestCluster, cib, ha_cf
 
 pytestmark = [

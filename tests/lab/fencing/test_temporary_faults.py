@@ -8,14 +8,15 @@ from contextlib import ExitStack
 import pytest
 from lxml import etree
 
-from lab.namespaces import bmcs, corosync
-from lab.namespaces.journal import double_starts, read
+from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
+from lab.testbed import bmcs
+from lab.testbed.journal import double_starts, read
 from tests.lab import power_devices
 from tests.lab.conftest import KEYS
 
-WATCHED = ("stonith/", "crmd/dc/fencing_", "crmd/dc/node_", "lab/namespaces/bmcs.py")
+WATCHED = ("stonith/", "crmd/dc/fencing_", "crmd/dc/node_", "lab/testbed/bmcs.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=35, watches=WATCHED)]
 
 ACTIVE = "node1"

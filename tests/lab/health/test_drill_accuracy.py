@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from crmd.client import Client, ClientError
-from lab.namespaces.journal import read
 from lab.namespaces.lab import AGENTS, Lab, available, boottime
 from lab.namespaces.node import LabError
-from lab.namespaces.remote_nodes import add_machine
+from lab.testbed.journal import read
+from lab.testbed.remote_nodes import add_machine
 from tests.lab.conftest import ha_cf
 
 pytestmark = pytest.mark.lab

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.remote_nodes import add_machine
+from lab.testbed.remote_nodes import add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.health.test_drill_accuracy import AGENTS, OCF

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.bmcs import simulated_bmcs
+from lab.testbed.bmcs import simulated_bmcs
 from tests.lab.debian_site import cluster
 from tests.lab.health.passive_node_faults import FAULTS
 from tests.unit.host.failover.certificates import certificate_and_key

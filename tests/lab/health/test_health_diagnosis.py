@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read, starts
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.network import Bridge
 from lab.namespaces.node import LabError, Node
+from lab.testbed.journal import read, starts
 from tests.lab.conftest import KEYS, TestCluster, cib, ha_cf
 from tests.seeds import FULL
 

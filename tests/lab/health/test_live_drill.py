@@ -11,7 +11,7 @@ import sys
 
 import pytest
 
-from lab.namespaces.remote_nodes import add_machine
+from lab.testbed.remote_nodes import add_machine
 from tests import manual
 from tests.lab import debian_site
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
+from lab.testbed.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.containers import download
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=50, watches=("host/health/network_managers.py",))]

@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.namespaces.journal import read, starts
-from lab.namespaces.systemd_node import SystemdNode
+from lab.testbed.journal import read, starts
+from lab.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
 from tests.lab.plain_site import join_line

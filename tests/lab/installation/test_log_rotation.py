@@ -8,7 +8,7 @@ import pytest
 from host.install.system_files import settings
 from ipc.system.linux_distribution import DEBIAN
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.remote_nodes import add_machine
+from lab.testbed.remote_nodes import add_machine
 from tests.lab import released
 
 pytestmark = pytest.mark.lab

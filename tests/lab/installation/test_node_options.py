@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from lab.namespaces.remote_nodes import add_machine
+from lab.testbed.remote_nodes import add_machine
 from tests.lab import released
 from tests.lab.operation.test_private_attributes import pair
 

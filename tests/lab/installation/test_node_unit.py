@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read
+from lab.testbed.journal import read
 from tests.lab.debian_site import Site, machines
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]

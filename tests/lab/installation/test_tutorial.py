@@ -14,8 +14,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from lab.namespaces.bmcs import missing, simulated_bmcs
-from lab.namespaces.systemd_node import SystemdNode
+from lab.testbed.bmcs import missing, simulated_bmcs
+from lab.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import Site, machines
 from tests.lab.plain_site import join_line

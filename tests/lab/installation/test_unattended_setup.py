@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from lab.namespaces.journal import read, starts
+from lab.testbed.journal import read, starts
 from tests.lab.debian_site import Site, machines
 from tests.manual import Block, block
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read
+from lab.testbed.journal import read
 from tests.lab.adopted_site import ADDRESS, agree_to, page_is_never_away
 from tests.lab.debian_site import Site, machines
 from tests.lab.migration.test_adoption import COROSYNC_CONF, primitive, start_pacemaker

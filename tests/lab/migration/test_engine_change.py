@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read
+from lab.testbed.journal import read
 from tests.lab.debian_site import Site, cluster
 from tests.lab.migration.test_adoption_on_corosync import done_since, tempt
 from tests.lab.operation.test_backup import FILE, back_up, fresh

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S
+from lab.testbed.journal import read
 from tests.lab.conftest import ClusterMaker
 from tests.manual import Block, block
 

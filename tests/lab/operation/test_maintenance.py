@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.namespaces.journal import read, starts
 from lab.probe import boottime_ms
+from lab.testbed.journal import read, starts
 from tests.lab.conftest import RESOURCES, ClusterMaker, TestCluster
 
 SHOWN = ["crm_mon", "-1", "--include=advice"]

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import read, starts
 from lab.namespaces.lab import Lab
+from lab.testbed.journal import read, starts
 from tests.lab.conftest import ClusterMaker, logged
 
 pytestmark = pytest.mark.lab

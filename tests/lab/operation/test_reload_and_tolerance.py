@@ -6,8 +6,8 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.systemd_node import unavailable
-from lab.single_node import Machine
+from lab.testbed.single_node import Machine
+from lab.testbed.systemd_node import unavailable
 from tests.lab import containers, released
 from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 

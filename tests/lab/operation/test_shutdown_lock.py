@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.namespaces.journal import read, starts
 from lab.probe import boottime_ms
+from lab.testbed.journal import read, starts
 from tests.lab.conftest import ClusterMaker, logged
 from tests.lab.operation.test_maintenance import running_on
 

@@ -7,9 +7,9 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from lab.namespaces.journal import read
 from lab.outage import Recording
 from lab.probe import boottime_ms
+from lab.testbed.journal import read
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, cluster, machines
 

@@ -9,7 +9,7 @@ from lxml import etree
 
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError, Node
-from lab.namespaces.remote_nodes import Machine, add_machine
+from lab.testbed.remote_nodes import Machine, add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE

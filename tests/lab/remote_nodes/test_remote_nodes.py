@@ -6,11 +6,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from lab.namespaces import bmcs
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.remote_nodes import add_machine
-from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
+from lab.testbed import bmcs
+from lab.testbed.journal import double_starts, read
+from lab.testbed.remote_nodes import add_machine
+from lab.testbed.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import TestCluster, ha_cf
 from tests.lab.operation.test_live_migration import AGENT, Hosts
 from tests.run import ROOT

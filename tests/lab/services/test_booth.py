@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
+from lab.testbed.journal import double_starts, read
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -4,9 +4,9 @@ from contextlib import closing, suppress
 
 import pytest
 
-from lab.namespaces.remote_nodes import add_machine
 from lab.postgresql.clients import HBA_RULE, UNAVAILABLE
 from lab.postgresql.cluster import Database, cluster, missing
+from lab.testbed.remote_nodes import add_machine
 
 pytestmark = [
     pytest.mark.lab,

@@ -8,9 +8,9 @@ from contextlib import closing, contextmanager
 import pytest
 
 from lab.namespaces.lab import boottime
-from lab.namespaces.systemd_node import SystemdNode
 from lab.postgresql.cluster import Database, cluster, missing
 from lab.postgresql.machines import Firewall, restore_snapshot, send_signal, take_snapshot
+from lab.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
 from tests.lab.plain_site import join_line

@@ -7,17 +7,18 @@ from contextlib import ExitStack
 import pytest
 
 from heartbeat.status_query import running_status
-from lab.namespaces import corosync, systemd_node
+from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.link_faults import (
+from lab.namespaces.node import Node
+from lab.testbed import systemd_node
+from lab.testbed.link_faults import (
     address_on_master,
     missing_address,
     missing_interface,
     missing_names,
     recreate_interface,
 )
-from lab.namespaces.node import Node
-from lab.namespaces.systemd_node import BARE, SystemdNode
+from lab.testbed.systemd_node import BARE, SystemdNode
 from tests.lab.conftest import KEYS
 from tests.lab.plain_site import PlainSite
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.namespaces.link_faults import address_on_master
-from lab.namespaces.recovery_checks import LOG
+from lab.testbed.link_faults import address_on_master
+from lab.testbed.recovery_checks import LOG
 
 pytestmark = pytest.mark.lab
 

@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from lab.namespaces.recovery_checks import LOG
 from lab.probe import boottime_ms
+from lab.testbed.recovery_checks import LOG
 from tests.lab.conftest import KEYS, ha_cf
 from tests.manual import block
 

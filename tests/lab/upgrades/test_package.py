@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.systemd_node import unavailable
 from lab.namespaces.waiting import wait_for
-from lab.single_node import Machine
+from lab.testbed.single_node import Machine
+from lab.testbed.systemd_node import unavailable
 from tests.lab import debian_package
 from tests.lab.installed_documentation import assert_documentation_is_installed
 

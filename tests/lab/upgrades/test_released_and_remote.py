@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
+from lab.testbed.journal import double_starts, read
 from tests.lab import released
 from tests.lab.remote_nodes.test_remote_nodes import WAIT_S, RemoteCluster
 

@@ -12,9 +12,9 @@ import pytest
 
 from cib.document import Document
 from crmsh.tools.legacy_node_state import convert_timestamps
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
-from lab.namespaces.recovery_checks import ALARMS
+from lab.testbed.journal import double_starts, read
+from lab.testbed.recovery_checks import ALARMS
 from tests.lab import released
 from tests.lab.conftest import KEYS, RESOURCES, cib, ha_cf
 

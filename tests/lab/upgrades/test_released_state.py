@@ -12,7 +12,7 @@ import pytest
 
 from ipc.version import VERSION
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.recovery_checks import ALARMS
+from lab.testbed.recovery_checks import ALARMS
 from tests.lab.conftest import KEYS, cib, ha_cf
 
 pytestmark = pytest.mark.lab

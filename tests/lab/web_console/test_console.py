@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.systemd_node import unavailable
 from lab.namespaces.waiting import wait_for
-from lab.single_node import Machine
+from lab.testbed.single_node import Machine
+from lab.testbed.systemd_node import unavailable
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
 

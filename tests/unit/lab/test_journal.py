@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from lab.namespaces.journal import double_starts, read, starts
+from lab.testbed.journal import double_starts, read, starts
 
 
 def journal(tmp_path: Path, text: str) -> Path:

@@ -1,7 +1,7 @@
 """Injects rounds of random faults into a lab cluster and repairs them.
 
 A seed determines the faults and their order, but not when the daemons detect them. After each round,
-`lab.namespaces.recovery_checks` checks that the cluster has recovered.
+`lab.testbed.recovery_checks` checks that the cluster has recovered.
 """
 
 import contextlib
@@ -10,10 +10,10 @@ import subprocess
 import time
 from collections.abc import Callable
 
-from lab.namespaces.fault_scheduling import GONE, Agenda, weighted
 from lab.namespaces.lab import Lab, boottime
-from lab.namespaces.machine_faults import DISK_FAULTS, LINK_FAULTS, MACHINE_FAULTS, MachineFaults
 from lab.namespaces.node import LabError, Node
+from lab.testbed.fault_scheduling import GONE, Agenda, weighted
+from lab.testbed.machine_faults import DISK_FAULTS, LINK_FAULTS, MACHINE_FAULTS, MachineFaults
 
 DAEMONS = ("crmd", "lrmd", "pengine")
 STOP_S_MAX = 60.0

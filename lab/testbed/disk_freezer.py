@@ -2,7 +2,7 @@
 
 A process that writes to a frozen file system cannot be killed. This separate process thaws it even if the test dies.
 
-usage: python -m lab.namespaces.disk_freezer NODE_PID DIRECTORY DEVICE
+usage: python -m lab.testbed.disk_freezer NODE_PID DIRECTORY DEVICE
 """
 
 import fcntl

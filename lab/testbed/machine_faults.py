@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from lab.namespaces import disk_copies, link_faults
-from lab.namespaces.disk_faults import STATE, Condition, NodeDisk
-from lab.namespaces.fault_scheduling import GONE
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE, Node
-from lab.namespaces.recovery_checks import NotSettled
+from lab.testbed import disk_copies, link_faults
+from lab.testbed.disk_faults import STATE, Condition, NodeDisk
+from lab.testbed.fault_scheduling import GONE
+from lab.testbed.recovery_checks import NotSettled
 
 LINK_FAULTS = ("late_interface", "recreated_interface", "bridged_address")
 DISK_FAULTS: dict[str, Condition] = {"full_disk": "full", "read_only_disk": "read-only", "stalled_disk": "stalled"}

@@ -11,11 +11,11 @@ from cib.document import Document
 from cib.errors import CibError
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
-from lab.namespaces import remote_nodes
-from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.status_recorder import placements
+from lab.testbed import remote_nodes
+from lab.testbed.journal import double_starts, read
 
 LOG = "/var/log/ha-log"
 POLL_S = 0.2

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping
 
 from lab.namespaces.node import INTERFACE, PREFIX
-from lab.namespaces.systemd_node import SystemdNode
+from lab.testbed.systemd_node import SystemdNode
 
 SECOND_INTERFACE = "eth1"
 SECOND_NETWORK = "10.9.0."

@@ -74,7 +74,7 @@ class NodeDisk:
 
     @contextmanager
     def _stalled(self) -> Iterator[None]:
-        command = [sys.executable, "-m", "lab.namespaces.disk_freezer", str(self._node.pid), self._directory]
+        command = [sys.executable, "-m", "lab.testbed.disk_freezer", str(self._node.pid), self._directory]
         with subprocess.Popen(
             [*command, self._device], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
         ) as freezer:

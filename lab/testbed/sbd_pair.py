@@ -12,10 +12,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from heartbeat.messages import Engine
-from lab.namespaces import journal, systemd_node
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import COMMANDS, LabError
-from lab.namespaces.systemd_node import SystemdNode
+from lab.testbed import journal, systemd_node
+from lab.testbed.systemd_node import SystemdNode
 
 NODES = ("n1", "n2")
 DISK = "/dev/sbd"

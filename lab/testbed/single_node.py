@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from lab.namespaces.lab import Lab
-from lab.namespaces.systemd_node import BARE, SystemdNode
 from lab.namespaces.waiting import wait_for
+from lab.testbed.systemd_node import BARE, SystemdNode
 
 _NAME = "node1"
 _HA_CF = f"""\
