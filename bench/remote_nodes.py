@@ -38,9 +38,9 @@ from crmd.client import Client, ClientError
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE
 from lab.namespaces.lab import NETWORK, Lab, available
 from lab.namespaces.node import INTERFACE, LabError
-from lab.namespaces.remote_nodes import add_machine
 from lab.probe import boottime_ms
 from lab.status_recorder import placements
+from lab.testbed.remote_nodes import add_machine
 
 MEMBERS = ("node1", "node2", "node3")
 CONNECTION = 'class="ocf" provider="pacemaker" type="remote"'

@@ -41,9 +41,9 @@ from bench.downtime.faults import FAULTS, TEMPORARY_FAULTS, Experiment
 from bench.downtime.products import PRODUCTS
 from bench.downtime.results import ClusterResults, recovery_table, tolerance_table
 from bench.reporting import clean_up_on_sigterm, machine, print_line
-from lab.namespaces import bmcs
 from lab.namespaces.node import LabError, Node
-from lab.namespaces.systemd_node import unavailable
+from lab.testbed import bmcs
+from lab.testbed.systemd_node import unavailable
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
 from tests.roots import images

@@ -13,10 +13,10 @@ from lxml import etree
 from bench.downtime.products import GROUP, MONITOR_S, SERVER
 from bench.downtime.results import Outcome, Phases, phases_of_move, split_into_phases
 from bench.service import ADDRESS
-from lab.namespaces.bmcs import Bmc
 from lab.namespaces.node import LabError
 from lab.outage import AnswerGap, Kind, Recording, outage_after, outages_after
 from lab.probe import boottime_ms
+from lab.testbed.bmcs import Bmc
 from tests.lab.debian_site import Site
 
 _NODE_LOST = r"\[peer\.lost |Members left: "

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from bench.service import ADDRESS
-from lab.namespaces.bmcs import LOGIN, Bmc
+from lab.testbed.bmcs import LOGIN, Bmc
 from tests.lab.debian_site import Site
 from tests.lab.plain_site import join_line
 
