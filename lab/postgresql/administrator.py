@@ -13,7 +13,8 @@ from functools import cached_property
 from lab.namespaces.lab import boottime
 from lab.postgresql import debian, machines
 from lab.postgresql.cluster import CLONE
-from lab.postgresql.faults import REACTION_S, NoReaction, Scenario, happens
+from lab.postgresql.faults import REACTION_S, Scenario, happens
+from lab.testbed.recovery_checks import NotSettled
 
 _RUNNING, _STOPPED, _MAINTENANCE = "with the resource running", "with the resource stopped", "in maintenance"
 _NODE_MAINTENANCE = "in node maintenance"
@@ -178,7 +179,7 @@ class Administrator(Scenario):
     def _expect_conflict(self) -> None:
         self._expect("a report of the conflict", lambda: "force-promote" in self._health())
         if primary := self._database.clients.primary():
-            raise NoReaction(f"{primary} was promoted despite a conflict")
+            raise NotSettled(f"{primary} was promoted despite a conflict")
 
     def _force_promotion(self, name: str) -> None:
         command = ["crm", "--force", "resource", "force-promote", CLONE, name]
@@ -187,7 +188,7 @@ class Administrator(Scenario):
 
     def _expect(self, what: str, condition: Callable[[], bool]) -> None:
         if not happens(condition, REACTION_S, pause_s=1):
-            raise NoReaction(f"not within {REACTION_S:.0f} s: {what}")
+            raise NotSettled(f"not within {REACTION_S:.0f} s: {what}")
 
     def _health(self) -> str:
         return self._lab[self._primary].run(["crm", "cluster", "health"], check=False).stdout

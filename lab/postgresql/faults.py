@@ -16,13 +16,10 @@ from lab.namespaces.waiting import wait_for
 from lab.postgresql import machines
 from lab.postgresql.cluster import Database
 from lab.testbed.fault_scheduling import GONE
+from lab.testbed.recovery_checks import NotSettled
 
 REACTION_S = 90.0
 """How long a fault waits for a reaction of the cluster."""
-
-
-class NoReaction(Exception):
-    """Raised if the cluster does not react to a fault that it must handle while the fault lasts."""
 
 
 class Scenario:
@@ -157,11 +154,11 @@ class Faults(Scenario):
 
     def _expect_writes(self) -> None:
         if not self._writes_resume(REACTION_S):
-            raise NoReaction(f"no commit for {REACTION_S:.0f} s during the fault of {self._victim_text}")
+            raise NotSettled(f"no commit for {REACTION_S:.0f} s during the fault of {self._victim_text}")
 
     def _expect_fencing(self) -> None:
         if not happens(lambda: len(self._lab.fencings) > self._earlier_fencings, REACTION_S):
-            raise NoReaction(f"no node was fenced within {REACTION_S:.0f} s")
+            raise NotSettled(f"no node was fenced within {REACTION_S:.0f} s")
 
 
 KINDS: dict[str, Callable[[Faults], str]] = {

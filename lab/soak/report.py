@@ -4,17 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-
-class RoundResult(msgspec.Struct, frozen=True):
-    """The result of one round of faults. Times are in seconds."""
-
-    number: int
-    cause: str
-    outage_s: float
-    """The longest time without an acknowledged row."""
-    rest_s: float
-    """The time from the end of the faults until the cluster was idle."""
-    fencings: int
+from lab.testbed.fault_loop import RoundResult, describe_outages, worst_round
 
 
 class Writes(msgspec.Struct, frozen=True):
@@ -52,25 +42,19 @@ class SoakResult(msgspec.Struct):
         lost = self.lost or any(each.lost for each in self.writes.values())
         return not (lost or self.twice or self.unrest or self.defects or self.misjudged)
 
-    @property
-    def worst(self) -> RoundResult | None:
-        """The round with the longest outage."""
-        return max(self.rounds, key=lambda one: one.outage_s, default=None)
-
 
 SHOWN = 5
 
 
 def as_json(result: SoakResult) -> str:
     """Format the complete result as one JSON object."""
-    worst = result.worst
+    worst = worst_round(result.rounds)
     fields = msgspec.to_builtins(result) | {"good": result.good, "worst": worst and msgspec.to_builtins(worst)}
     return msgspec.json.encode(fields).decode()
 
 
 def as_text(result: SoakResult) -> str:
     """Format a summary of the result that ends with the verdict."""
-    outages = sorted(one.outage_s for one in result.rounds)
     lines = [
         f"{len(result.rounds)} rounds in {result.minutes:.0f} minutes on {result.nodes} nodes ({result.engine}), "
         f"{sum(one.fencings for one in result.rounds)} fencings",
@@ -80,13 +64,9 @@ def as_text(result: SoakResult) -> str:
             for service, each in result.writes.items()
         ),
         f"active on two nodes: {_listed(result.twice)}",
+        describe_outages(result.rounds),
+        f"outages that match 'crm history': {result.bounded}, mismatches: {_listed(result.misjudged)}",
     ]
-    if (worst := result.worst) is not None:
-        median = outages[len(outages) // 2]
-        lines.append(
-            f"outages: median {median:.1f} s, worst {worst.outage_s:.1f} s in round {worst.number}: {worst.cause}"
-        )
-    lines.append(f"outages that match 'crm history': {result.bounded}, mismatches: {_listed(result.misjudged)}")
     if result.unrest:
         lines.append(f"the cluster did not recover: {result.unrest}")
     if result.defects:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import json
-import shutil
 import time
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Sequence
-from itertools import pairwise
+from itertools import count, pairwise
 from pathlib import Path
 
 import msgspec
@@ -19,15 +18,14 @@ from lab.soak.client import PATIENCE_S
 from lab.soak.cluster import MARKERS, SERVICE, Site
 from lab.soak.combined import CombinedSite
 from lab.soak.combined_rounds import CombinedRoundRunner
-from lab.soak.report import RoundResult, SoakResult
-from lab.soak.rounds import Round, RoundRunner, draw
+from lab.soak.report import SoakResult
+from lab.soak.rounds import RoundRunner, draw
+from lab.testbed.fault_loop import Round, RoundResult, run_rounds, save_logs
 from lab.testbed.recovery_checks import POLL_S, NotSettled, RecoveryChecker
 
 REST_S = 180.0
 """The time allowed for recovery. It covers two attempts of a slow fence device and the 60 s failure timeout."""
 LOOK_S = 0.1
-INPUTS = "/var/lib/pacekeeper/pengine"
-INCIDENTS = "/var/lib/pacekeeper/incidents"
 
 
 class Soak:
@@ -45,9 +43,9 @@ class Soak:
         try:
             self._await_rest()
             self._site.machines.take_snapshots()
-            end = boottime() + minutes * 60
-            while boottime() < end:
-                self._round(draw(self.result.seed, len(self.result.rounds) + 1, self._site.lab.engine))
+            rounds = map(self._round, count(1))
+            for each in run_rounds(self._site.lab, rounds, minutes=minutes, outage_s=self._outage_s):
+                self._record(each)
         except (LabError, NotSettled) as error:
             self.result.unrest = str(error)
         self._site.machines.export_state()
@@ -68,35 +66,32 @@ class Soak:
         ahead = time.time() - boottime()
         return [at + ahead for _, at in self._site.rows()]
 
-    def _round(self, planned: Round) -> None:
-        site = self._site
+    def _outage_s(self, since: float) -> float:
+        return outage([at for _, at in self._site.rows()], since)
+
+    def _round(self, number: int) -> Round:
+        site, seed = self._site, self.result.seed
+        planned = draw(seed, number, site.lab.engine)
         harm = (
-            CombinedRoundRunner(site, planned, self.result.seed)
-            if isinstance(site, CombinedSite)
-            else RoundRunner(site, planned)
+            CombinedRoundRunner(site, planned, seed) if isinstance(site, CombinedSite) else RoundRunner(site, planned)
         )
-        self._say(f"{planned.number}: {harm}")
-        begun, fencings = boottime(), len(self._site.lab.fencings)
-        harm.inject_faults()
-        healed = boottime()
-        try:
-            self._await_rest()
-        except NotSettled as error:
-            raise NotSettled(f"{error}, after round {planned.number}: {harm}") from error
-        finally:
-            harm.end()
-        one = RoundResult(
-            number=planned.number,
-            cause=str(harm),
-            outage_s=outage([at for _, at in self._site.rows()], begun),
-            rest_s=boottime() - healed,
-            fencings=len(self._site.lab.fencings) - fencings,
-        )
+        self._say(f"{number}: {harm}")
+
+        def recover() -> None:
+            try:
+                self._await_rest()
+            finally:
+                harm.end()
+
+        return Round(number, str(harm), harm.inject_faults, recover)
+
+    def _record(self, one: RoundResult) -> None:
+        if one.failures:
+            raise NotSettled(f"{one.failures[0]}, after round {one.number}: {one.cause}")
         self.result.rounds.append(one)
         self.result.lost = self._site.lost_rows()
-        self._say(f"   {one.outage_s:.1f} s of downtime, recovered after {one.rest_s:.1f} s, {one.fencings} fencings")
-        for told in (*map(str, self.result.lost), *self._site.twice()):
-            self._say(f"   {told}")
+        for line in (one, *self.result.lost, *self._site.twice()):
+            self._say(f"   {line}")
 
     def _await_rest(self) -> None:
         """Wait until the database accepts writes and every resource runs on one node. Raises `NotSettled`.
@@ -129,18 +124,14 @@ class Soak:
             time.sleep(LOOK_S)  # A delayed fencing operation has just reset a node.
             return str(error)
 
-    def keep_logs(self, directory: Path) -> None:
-        """Copy the logs, incidents, scheduler inputs, agent journal and row times to a directory."""
-        directory.mkdir(parents=True, exist_ok=True)
-        for name, node in self._site.lab.nodes.items():
+    def keep_logs(self, directory: Path | None) -> Path:
+        """Like `save_logs`, but also save each node's cluster log as NODE.log, and the times of the rows."""
+        directory = save_logs(self._site.lab, directory)
+        for name in self._site.lab.nodes:
             log = self._judge.log_file(name)
             (directory / f"{name}.log").write_bytes(log.read_bytes() if log.exists() else b"")
-            if (incidents := node.file(INCIDENTS)).exists():
-                shutil.copytree(incidents, directory / f"{name}.incidents", dirs_exist_ok=True)
-            if (inputs := node.file(INPUTS)).exists():
-                shutil.copytree(inputs, directory / f"{name}.pengine", dirs_exist_ok=True)
         (directory / "rows").write_text("".join(f"{at:.3f}\n" for at in self._times_of_rows()))
-        (directory / "journal").write_bytes(self._site.lab.journal.read_bytes())
+        return directory
 
 
 def outage(acknowledged: list[float], since: float) -> float:
