@@ -9,4 +9,6 @@
 - `simulator`: the daemons' cores in one process, with virtual time and seeded faults
 - `sweep`: enumerates sequences of administrator commands and faults in the simulator
 - `drill`: simulates a user's configuration for `crm cluster drill --random`
+
+Packages contain only what `demo`, `drill` and `namespaces` import. The other modules run from a checkout.
 """

@@ -189,8 +189,8 @@ class Site:
 
     @property
     def python(self) -> list[str]:
-        """The Python command that runs the lab's modules on the client."""
-        return [sys.executable, *(["-I"] if sys.flags.isolated else [])]
+        """The Python command that runs the lab's modules on the client. They are in the checkout, not installed."""
+        return ["env", f"PYTHONPATH={Path(__file__).parents[2]}", sys.executable]
 
     def _client_command(self, what: str) -> list[str]:
         return [*self.python, "-m", "lab.soak.client", what, ADDRESS, str(self.acknowledged)]
