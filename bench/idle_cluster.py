@@ -16,7 +16,7 @@ def resting(make: type[Ours] | type[Peer]) -> Iterator[Lab]:
     """Provide a lab with an idle two-node cluster that runs the service."""
     with Lab.create(NODES) as lab:
         device = lab.shared_disk(content="<h1>the page</h1>\n")
-        for script in sorted((EXAMPLE / "init.d").iterdir()):
+        for script in sorted((EXAMPLE / "init.d").glob("httpd*")):
             lab.install_script(script, f"/etc/init.d/{script.name}")
         cluster = make(lab)
         document = service.document(
