@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from functools import lru_cache
 
 MASK = "******"
-PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "*token", "community")
+PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "*token", "*webhook_url", "community")
 """The names whose values are masked by default. `community` is the SNMP password."""
 SUSPECT_PATTERNS = ("*key*", "*token*", "*credential*")
 """Further names that are often harmless. They are masked only in the audit log and for remote nodes."""
@@ -19,6 +19,8 @@ _NAMELESS = re.compile(
         for before, secret in (
             (r"(?<![\w-])pass=", r"""[^\s,"']+"""),  # this and the next pattern are for mount.cifs(8)
             (r"(?<![\w-])user(?:name)?=[^\s,%]{1,128}%", r"""[^\s,"']+"""),
+            (r";\s{0,4}(?i:pwd)=", r"""[^\s;"']+"""),  # an ODBC connection string
+            (r"\bBearer +", r"""[^\s,"']+"""),
             (r"://[^\s/:@]{0,128}:", r"[^\s/@]{1,256}(?=@)"),
             (r"(?<![\w-])--passw(?:or)?d +(?!-)", _WORD),
             (r"\b(?:mysql|mariadb)[\w-]{0,16} (?:[^|;&\n]{0,256}? )?-p", _WORD),

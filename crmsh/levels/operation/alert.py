@@ -12,6 +12,7 @@ from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
 from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind, example_event
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from ipc.access.secret_masking import masked_url
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from lrmd.agent_environment import base_environment
@@ -70,7 +71,7 @@ def _deliver(session: ShellSession, alert: AlertTarget, event: AlertEvent, numbe
     environment = base_environment(os.environ, directories, directories.run / "commands")
     told = variables(alert, event, number, datetime.now().astimezone())
     ended = run(AlertRun(number, alert.id, alert.path, alert.timeout_ms, environment | told))
-    whom = f" for {alert.recipient}" if alert.recipient else ""
+    whom = f" for {masked_url(alert.recipient) or alert.recipient}" if alert.recipient else ""
     rights = f", run as {user()}" if user() else ""
     text = f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms\n{ended.output}"
     delivery = AlertDelivery(alert.path, alert.recipient, ended.problem, ended.took_ms, ended.output)

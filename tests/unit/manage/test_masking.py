@@ -17,7 +17,7 @@ from manage.text_diff import configuration_text
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
-NAMES = ("passwd", "ADMIN_PASSWORD", "api_key", "community")
+NAMES = ("passwd", "ADMIN_PASSWORD", "api_key", "community", "slack_webhook_url")
 WAYS_OUT: dict[str, Callable[[WorkingCopy], str]] = {
     "lines": lambda copy: text_of(copy, copy.objects()),
     "JSON": lambda copy: json_of(copy.objects(), PATTERNS),
@@ -51,6 +51,8 @@ def test_secret_is_masked_in_every_output(way: str) -> None:
         "mariadb-admin -p'hush now' ping",
         "redis-cli -h ::1 -a hush ping",
         "check --password hush",
+        "Server=db;Uid=ann;Pwd=hush",
+        "Bearer hush.0123",
     ],
 )
 def test_embedded_password_is_masked_and_survives_a_reload(tmp_path, value):

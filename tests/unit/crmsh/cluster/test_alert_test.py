@@ -25,3 +25,10 @@ def test_setting_that_excludes_an_event_type_is_reported(tmp_path: Path, configu
     ran = run(cib, f"alert test log {kind}")
     assert not ran.failed, ran.err
     assert ran.err.partition(f"the cluster does not send {kind} events to 'log': ")[2].strip() == why
+
+
+def test_the_credentials_of_a_webhook_are_not_printed(tmp_path):
+    cib = tmp_path / "cib.xml"
+    cib.write_text(CLUSTER)
+    configure(cib, 'alert log /bin/true to "https://bot:hush@chat.example/hooks/hush"')
+    assert "for https://chat.example/******" in run(cib, "alert test log node").out
