@@ -13,6 +13,7 @@ from msgspec import Struct
 from crmd.client import names_server
 from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.dry_run import dry_run_backend_for
 from crmsh.levels.framework.shared_syntax import SECRET_USAGE
 from crmsh.levels.setup.remote_administration import ask_secret
 from ipc import exit_codes
@@ -65,7 +66,7 @@ def secret(session: ShellSession, arguments: list[str]) -> None:
 
 def follow_rename(session: ShellSession, old: str, new: str, names: list[str]) -> None:
     """Copy the secrets `names` of a renamed primitive to its new ID. Raise Failure or CommandError."""
-    backend = session.backend
+    backend = dry_run_backend_for(session, session.backend) if session.dry_run else session.backend
     try:
         if names_server():
             raise Failure(exit_codes.ERROR, "secrets can be changed only on a cluster member")
@@ -77,7 +78,7 @@ def follow_rename(session: ShellSession, old: str, new: str, names: list[str]) -
     except Failure as failure:
         problem = f"the secrets of '{old}' ({', '.join(names)}) cannot be copied to '{new}': {failure.text}"
         command = f"crm resource secret {shlex.quote(new)} set NAME"
-        if not session.force:
+        if backend.live and not session.force:  # A file may describe another cluster, and `cib commit` checks a shadow.
             way = f"To rename it anyway, use 'crm -F', and then run '{command}' for each secret."
             raise CommandError(f"'{old}' was not renamed, because {problem}", (way,)) from None
         session.warning(f"{problem}. '{new}' cannot start until you run '{command}' for each secret")

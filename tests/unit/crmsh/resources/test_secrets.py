@@ -9,8 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import run_line
+from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from manage.actions.secrets import Secret
+from manage.cib_backend import FileBackend
+from tests.unit.crmsh.configuration.test_secret_placeholders import on_cluster
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -135,6 +140,19 @@ def test_secrets_follow_a_rename(cib: Path, tmp_path: Path) -> None:
     assert run(cib, "resource secret shop show fake").out == "hush\n"
 
 
+def test_a_dry_run_of_a_rename_copies_no_secret(cib: Path, tmp_path: Path) -> None:
+    before = run(cib, "configure primitive app Dummy", "resource secret app set fake hush").cib
+    session = ShellSession(FileBackend(str(cib)), dry_run=True, path=[LEVEL])
+    run_line(session, "configure rename app shop")
+    assert (session.failed, cib.read_text()) == (False, before)
+    assert not (tmp_path / "state/secrets/shop").exists()
+
+
+def test_a_rename_in_the_file_of_another_cluster_only_warns(cib: Path) -> None:
+    ran = run(cib, "configure primitive app Dummy params fake=lrm://", "configure rename app shop")
+    assert (ran.failed, 'id="shop"' in ran.cib, "crm resource secret shop set NAME" in ran.err) == (False, True, True)
+
+
 @pytest.mark.parametrize("obstacle", ["missing", "taken"])
 def test_a_rename_is_refused_if_the_secrets_cannot_follow(cib: Path, tmp_path: Path, obstacle: str) -> None:
     before = run(cib, "configure primitive app Dummy", "resource secret app set fake hush").cib
@@ -143,8 +161,8 @@ def test_a_rename_is_refused_if_the_secrets_cannot_follow(cib: Path, tmp_path: P
     else:
         (tmp_path / "state/secrets/shop").mkdir()
         (tmp_path / "state/secrets/shop/fake").write_text("other")
-    ran = run(cib, "configure rename app shop")
+    ran = on_cluster(cib, "configure rename app shop")
     assert (ran.failed, ran.cib) == (True, before)
     assert "'app' was not renamed, because the secrets of 'app' (fake) cannot be copied" in ran.err
-    forced = run(cib, "configure rename app shop", force=True)
+    forced = on_cluster(cib, "configure rename app shop", force=True)
     assert ('id="shop"' in forced.cib, "crm resource secret shop set NAME" in forced.err) == (True, True)
