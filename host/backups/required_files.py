@@ -109,12 +109,16 @@ def _resource_files(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
 
 
 def _units(name: str) -> list[str]:
-    """Return the file names of a systemd unit and, for an instance, of its template. Source: systemd.unit(5)."""
+    """Return the file names of a systemd unit, of its template, and of the service that it activates by default.
+
+    Source: systemd.unit(5).
+    """
     stem, _, kind = name.rpartition(".")
     if kind not in ("service", "socket", "mount", "timer", "path", "target"):
         stem, kind = name, "service"
     template, is_instance, _ = stem.partition("@")
-    return [f"{stem}.{kind}", *([f"{template}@.{kind}"] if is_instance else [])]
+    kinds = (kind, "service") if kind in ("socket", "timer", "path") else (kind,)
+    return [f"{each}.{suffix}" for suffix in kinds for each in (stem, *[f"{template}@"] * bool(is_instance))]
 
 
 def _plain(paths: list[PurePosixPath]) -> list[PurePosixPath]:

@@ -21,7 +21,7 @@ from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, creation, procedures, restoring, running_node_detection
+from host.backups import archive, creation, procedures, required_files, restoring, running_node_detection
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
 from host.backups.restore_plan import plan_restore
 from host.corosync.node_list import new_conf, with_node
@@ -469,3 +469,11 @@ def test_booth_entries_cannot_name_other_files(name: str, monkeypatch: pytest.Mo
         data = to_bytes(replace(SMALL, files=(SavedFile("machine", name, b"-", 0o600),)))
     with pytest.raises(Failure, match="is damaged"):
         from_bytes(data, "file")
+
+
+@pytest.mark.parametrize("kind", ["timer", "socket", "path"])
+def test_the_service_that_a_unit_activates_is_saved_too(kind):
+    job = f'<primitive id="job" class="systemd" type="job.{kind}"/>'
+    document = Document.from_bytes(f"<cib><configuration><resources>{job}</resources></configuration></cib>".encode())
+    assert "/etc/systemd/system/job.service" in map(str, required_files.programs(document))
+    assert "/etc/systemd/system/job.service.d" in map(str, required_files.directories(document))
