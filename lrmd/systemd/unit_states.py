@@ -19,6 +19,7 @@ _CHANGING = ("activating", "deactivating")
 _WHY_NOT_STARTED = {
     "canceled": "the start job was cancelled by another systemd job for the unit",
     "dependency": "a required unit did not start",
+    "failed": "systemd refused to start the unit, as it does for a timer without its service: see the journal",
     "timeout": "the start took longer than the unit's own TimeoutStartSec",
 }
 """Exit reasons, keyed by the result of the start job."""

@@ -151,6 +151,7 @@ def test_transient_unit_state_does_not_complete_an_operation(
         (UnitState("inactive"), "canceled", "the start job was cancelled"),
         (UnitState("inactive", is_condition_met=False), "done", "a condition or an assertion"),
         (UnitState("inactive", result="success"), "done", "RemainAfterExit=yes"),
+        (UnitState("inactive", result="success"), "failed", "systemd refused to start the unit"),
     ],
 )
 def test_start_failure_reason_is_reported(state: UnitState, job: str, why: str) -> None:
