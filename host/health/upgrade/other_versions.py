@@ -17,12 +17,14 @@ def about_other_versions(members: Sequence[NodeFiles], remote_versions: Mapping[
     if len({each.version for each in snapshots}) != 1:
         return
     wanted = snapshots[0].version
+    # Releases before 1.2 report no version. Such a machine may match members that still run one of them.
+    matching = (wanted, "") if wanted.startswith(("0.", "1.0.", "1.1.")) else (wanted,)
     for node, version in remote_versions.items():
-        if version != wanted:
+        if version not in matching:
             instruction = f"Install the members' version on {node}, put that node in maintenance, and restart it"
             yield _finding(node, version, wanted, advise(instruction, "crm cluster restart", on=node), node)
     for name, version in dict(pair for each in snapshots for pair in each.arbiter_version.items()).items():
-        if version != wanted:
+        if version not in matching:
             instruction = f"Install the members' version on {name}, and restart the arbiter"
             yield _finding(
                 f"the arbiter {name}", version, wanted, advise(instruction, "systemctl restart", UNIT, on=name)

@@ -19,3 +19,7 @@ def test_each_machine_with_another_version_is_named_once():
 def test_nothing_is_reported_for_equal_versions_or_while_the_members_differ():
     assert reported([now(ONE, arbiter_version={"third": "1"}), TWO], r1="1") == []
     assert reported([ONE, now(TWO, version="2")], r1="") == []
+
+
+def test_an_unknown_version_is_not_reported_before_the_members_are_upgraded():
+    assert reported([now(each, version="1.1.0-e4d20ff0") for each in (ONE, TWO)], r1="") == []
