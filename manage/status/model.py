@@ -55,6 +55,11 @@ class StatusSummary(Struct):
     state: str = ""
     """The version of the CIB from which the status was computed, such as `0.12.34`."""
 
+    @property
+    def may_fence(self) -> bool:
+        """Whether neither a lack of quorum nor maintenance mode keeps the cluster from fencing a lost node."""
+        return self.coordinator.quorate and not self.maintenance_mode
+
 
 class NodeState(StrEnum):
     """The state of a node, as crm_mon displays it."""

@@ -23,9 +23,8 @@ def owner_advice(owner: StateOwner) -> Remedy:
         case Procedure.DRILL:
             return advise("Wait for the live drill, which returns the node to service even if its command was killed")
         case Procedure.ROLLING_RESTART:
-            return advise(
-                "Wait for the rolling restart, which is working on the node", COMMAND, "--follow", on=owner.subject
-            )
+            instruction = f"If {owner.subject} has failed, end its rolling restart with --abort. Otherwise, wait for it"
+            return advise(instruction, COMMAND, "--follow", on=owner.subject)
         case Procedure.STOPPED_ROLLING_RESTART:
             instruction = "End the stopped rolling restart with --abort, or fix the cause and resume"
             return advise(instruction, COMMAND, "--resume", on=owner.subject, risk="The node may be partly updated.")

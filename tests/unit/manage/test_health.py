@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import time
 
+import pytest
+from msgspec.structs import replace
+
 from manage.configuration.predicted_actions import inactive_reasons_of
 from manage.status.controller_status import ControllerStatus
 from manage.status.health import findings
@@ -215,3 +218,12 @@ def test_a_fenced_node_is_not_also_reported_as_awaiting_fencing() -> None:
     record = FencingView("beta", "reboot", done, "alpha", "alpha", "crmd", "power", "", int(time.time()))
     ControllerStatus(["node beta must be fenced: it is lost"], [record]).merge_into(status)
     assert [each.code for each in findings(status, [], []) if "fenced" in each.text] == ["nodes.fenced"]
+
+
+@pytest.mark.parametrize(("maintenance", "is_recovering"), [(False, True), (True, False)])
+def test_a_lost_node_is_not_being_recovered_in_maintenance_mode(maintenance, is_recovering):
+    status = read_status(STATE.format(up="false", crmd="offline", join="down").encode())
+    coordinator = replace(status.summary.coordinator, quorate=True)
+    status = replace(status, summary=replace(status.summary, coordinator=coordinator, maintenance_mode=maintenance))
+    (lost,) = [each for each in findings(status, [], []) if each.code == "nodes.unfenced"]
+    assert lost.is_mending == is_recovering
