@@ -39,7 +39,8 @@ def site(formed: Site) -> Iterator[Site]:
 
 def paste(site: Site, example: Block) -> str:
     """Run an example on node1, wait until the cluster is idle, and return the output."""
-    output = site.configure(example) if example.language == "crm" else site.do(f"exec 2>&1\n{example.text}")
+    script = f"export EDITOR='sed -i s/timeout=20s/timeout=25s/'\n{example.text}"
+    output = site.configure(example) if example.language == "crm" else site.transcript(script)
     site.settle()
     return output
 
