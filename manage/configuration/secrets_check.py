@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+from pathlib import Path
 
 from cib.access.masking import Place, find_masks
 from cib.tree.nvpairs import values_of
@@ -21,6 +22,7 @@ from manage.configuration.working_copy import WorkingCopy
 
 MASKED = "secret.masked"
 NOT_STORED = "secret.not-stored"
+_DIFFERENT = "secret.different"
 _MASKED_PASSWORD = "secret.masked-password"
 _TAG = "instance_attributes"
 
@@ -55,10 +57,14 @@ def check_stored_secrets(copy: WorkingCopy) -> list[Report]:
     reports, base, removed = [], WorkingCopy(copy.base, with_status=False), _removed_secrets(copy)
     for resource in primitives(copy.root):
         for name in sorted({*stored_parameters(copy, resource)} - {*stored_parameters(base, resource)}):
-            if is_stored := _is_stored(resource, name):
-                continue
             store = shlex.join(("cibsecret", "-C", "set", resource, name))
-            if name in removed:
+            if is_stored := _is_stored(resource, name):
+                former = [_stored_value(each, name) for each in removed.get(name, ())]
+                if former and _stored_value(resource, name) not in former:
+                    text = f"the secret {name} differs from that of {short_list(removed[name])}, which this change "
+                    text += f"removes. If the value is outdated, run '{store}'"
+                    reports.append(Report(_DIFFERENT, "warning", text, "primitive", resource))
+            elif name in removed:
                 text = f"the secret {name} belongs to {short_list(removed[name])}, which this change removes. "
                 text += f"Use 'crm configure rename' to change the ID, or first run '{store}'"
                 if is_stored is None:
@@ -123,3 +129,10 @@ def _is_stored(resource: str, name: str) -> bool | None:
     except OSError:
         return None
     return True
+
+
+def _stored_value(resource: str, name: str) -> bytes | None:
+    try:
+        return Path(secret_path(NodeDirectories.from_environment(), resource, name)).read_bytes()
+    except (OSError, NoSecret):
+        return None

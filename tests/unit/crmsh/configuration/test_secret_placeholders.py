@@ -178,3 +178,12 @@ def test_a_console_draft_that_loses_a_stored_secret_has_an_error(cib):
     copy.rename("app", "shop")
     found = problems_of(DraftedConfiguration(1, copy, (), ("app", "shop")), KnownAgents(), live=True)
     assert [(each.object, each.severity) for each in found if each.code == "secret.not-stored"] == [("shop", "error")]
+
+
+def test_returning_to_an_id_with_an_outdated_secret_causes_a_warning(cib):
+    run(cib, "configure primitive app Dummy", "resource secret app set passwd Hush1")
+    before = export(cib, "save -")
+    assert "differs" not in run(cib, "configure rename app shop").err
+    run(cib, "resource secret shop set passwd Hush2")
+    ran = on_cluster(cib, f"configure load replace {before}")
+    assert (ran.failed, "the secret passwd differs from that of shop" in ran.err) == (False, True)
