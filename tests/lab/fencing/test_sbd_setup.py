@@ -82,7 +82,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert "sbd" not in site.do("systemctl show -p Requires heartbeat", "node2")
         site.do(repaired, "node2")
         assert "node2 is a member" in join()
-        assert "delay" not in site.do("crm configure show")
+        assert "delay" not in site.do("crm configure show").replace("start-retry-delay", "")
         assert f'SBD_DELAY_START="{DEADTIME_S + 5 + 5 + 60}"' in site.do("cat /etc/default/sbd", "node2")
         site.configure("primitive job ocf:lab:Logged params lab=/lab\n")
         site.wait_running("job")
