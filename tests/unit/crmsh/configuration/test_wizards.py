@@ -215,7 +215,7 @@ def test_wizards_their_parameters_and_values_are_completed(cib: Path) -> None:
 
 def test_each_wizard_has_a_lab_test_that_follows_its_page() -> None:
     sources = "".join(file.read_text() for file in (Path(__file__).parents[3] / "lab").rglob("test_*.py"))
-    assert set(names()) - set(re.findall(r'\bfollow\(\s*site,\s*page\(\s*"([\w-]+)"', sources)) == set()
+    assert set(names()) - set(re.findall(r'\bfollow\(\s*(?:site,\s*)?page\(\s*"([\w-]+)"', sources)) == set()
 
 
 def test_preparation_steps_use_the_given_values(cib: Path) -> None:
