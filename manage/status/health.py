@@ -168,7 +168,7 @@ def _refused(live: Sequence[Finding]) -> set[str]:
 
 def _is_fencing_stuck(status: ClusterStatus, attempts: Mapping[str, Attempts]) -> bool:
     is_failing = any(node.unclean and node.name.lower() in attempts for node in status.nodes)
-    return is_failing or not status.summary.may_fence
+    return is_failing or not status.summary.allows_fencing
 
 
 def _about_report(report: Report) -> Finding:

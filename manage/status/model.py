@@ -56,8 +56,8 @@ class StatusSummary(Struct):
     """The version of the CIB from which the status was computed, such as `0.12.34`."""
 
     @property
-    def may_fence(self) -> bool:
-        """Whether neither a lack of quorum nor maintenance mode keeps the cluster from fencing a lost node."""
+    def allows_fencing(self) -> bool:
+        """Whether the cluster has quorum and is not in maintenance mode, so that it can fence a lost node."""
         return self.coordinator.quorate and not self.maintenance_mode
 
 

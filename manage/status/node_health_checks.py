@@ -161,7 +161,7 @@ def _problem(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
 
 def _unclean(node: NodeView, name: str, status: ClusterStatus, attempts: Attempts | None) -> Finding:
     failed = _failed(attempts) if attempts is not None else ""
-    is_being_fenced = attempts is None and status.summary.fencing_enabled and status.summary.may_fence
+    is_being_fenced = attempts is None and status.summary.fencing_enabled and status.summary.allows_fencing
     if node.online:
         stops = [each for each in status.failures if (each.node, each.task) == (node.name, "stop")]
         reason = f"{stops[0].resource} failed to stop on it" if stops else _FENCING_REASONS[node.kind]
