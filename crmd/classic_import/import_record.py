@@ -12,9 +12,11 @@ from msgspec.structs import replace
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.operations import apply_requests
+from cib.patches.diff import compare
+from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.digest import canonical
-from cib.tree.xml import Element, children
+from cib.tree.xml import Element, children, without_status
 from crmd.classic_import.haresources import ResourceLine
 from crmd.classic_import.import_plan import ImportPlan, PlannedPreference, configuration_xml, property_xml
 
@@ -55,10 +57,11 @@ def record_after(document: Document, changes: Sequence[Request], source: str) ->
 
 
 def replacement(document: Document, plan: ImportPlan) -> tuple[Request, ...]:
-    """Return the requests that replace the imported groups and their preferences. Raises CibError.
+    """Return the request that replaces the imported groups and their preferences. Raises CibError.
 
     Fence devices, properties and defaults come from ha.cf, and stay as they are. So do the moves of the remaining
-    resources.
+    resources. The change is a single patch, because the CIB validates the result of each request, and constraints refer
+    to the groups that are replaced.
     """
     kept = {group.id for group in plan.groups} | {each.id for group in plan.groups for each in group.members}
     obsolete = [each for each in _top_level(document, "resources") if each.tag == "group"]
@@ -72,7 +75,11 @@ def replacement(document: Document, plan: ImportPlan) -> tuple[Request, ...]:
     groups = configuration_xml(replace(plan, devices=(), constraints=preferences), with_settings=False)
     changes = (*deleted, Request("modify", section="configuration", xml=groups, allow_create=True))
     record = property_xml(RECORD, record_after(document, changes, plan.source))
-    return (*changes, Request("modify", section="crm_config", xml=record, allow_create=True))
+    result = document.copy()
+    apply_requests(result, (*changes, Request("modify", section="crm_config", xml=record, allow_create=True)))
+    before, after = without_status(document.root), without_status(result.root)
+    after.attrib.update(before.attrib)  # the CIB assigns the version
+    return (Request("patch", xml=Patch(changes=compare(before, after)).to_xml()),)
 
 
 def has_groups_of(document: Document, plan: ImportPlan) -> bool:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from cib.operations import apply_requests
 from cib.requests import Request
+from cib.schema import validate
 from cib.typed_views.empty_cib import empty_document
 from crmd.classic_import.import_record import address_labels
 from crmd.classic_import.importer import HaresourcesImporter
@@ -51,7 +52,7 @@ class Pair:
         self.settle()
 
     def apply(self, *requests):
-        apply_requests(self.document, requests)
+        apply_requests(self.document, requests, validator=validate)
 
     def settle(self, members=("n1", "n2"), dc="n1"):
         for node in ("n1", "n2") * 3:
