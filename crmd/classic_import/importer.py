@@ -149,7 +149,7 @@ class HaresourcesImporter:
                 self._attempts += 1
                 if self._attempts < MAX_ATTEMPTS:
                     self._allow_attempt()
-                text = f"haresources could not be imported: {reply.text}"
+                text = "haresources could not be imported: " + "; ".join((reply.text, *reply.details))
                 self._note(Note("error", "import.failed", text, {"rc": reply.rc}))
             case _:
                 raise AssertionError(f"unexpected reply to a CIB write: {reply}")

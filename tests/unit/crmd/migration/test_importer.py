@@ -99,8 +99,9 @@ def test_a_node_without_ha_cf_imports_nothing_and_needs_none_without_haresources
 
 def test_rejected_import_is_logged_and_retried(node: Node) -> None:
     node.state(DC)
-    node.it.on_reply(Failed(1, 106, "no quorum"))
+    node.it.on_reply(Failed(1, 106, "no quorum", ("n2 is offline",)))
     assert node.notes[-1].event == "import.failed"
+    assert node.notes[-1].text.endswith("no quorum; n2 is offline")
     node.state(DC)
     assert len(node.asked) == 2
 
