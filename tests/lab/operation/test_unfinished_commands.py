@@ -32,6 +32,6 @@ def test_temporary_state_is_marked_and_removed(make_cluster):
 
     site.operator("maintenance on")
     site.operator("resource stop four")
-    asked = node.run(["script", "-qec", "crm maintenance off", "/dev/null"], stdin="n\n", check=False)
+    asked = node.run(["script", "-qec", "crm --no maintenance off", "/dev/null"], check=False)
     assert (asked.returncode, "the cluster will stop four" in asked.stdout) == (1, True), asked.stdout
     assert "maintenance-mode=true" in site.operator("configure show")
