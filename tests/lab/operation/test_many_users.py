@@ -18,7 +18,7 @@ pytestmark = pytest.mark.lab
 READER = 54321
 """A user of the cluster's group whom no machine has."""
 HOLD = f"""
-import os, socket, time
+import os, signal, socket
 os.chdir("/run/pacekeeper")
 os.setgroups([])
 os.setgid(os.stat("crmd.socket").st_gid)
@@ -28,7 +28,7 @@ for _ in range({CONNECTIONS_MAX + 3}):
     held.append(socket.socket(socket.AF_UNIX))
     held[-1].connect("crmd.socket")
 print("held by", os.getpid(), flush=True)
-time.sleep(60)
+signal.pause()
 """
 
 
@@ -40,8 +40,10 @@ def all_connections_held(node: Node) -> Iterator[None]:
         assert holder.stdout is not None
         held, _, number = holder.stdout.readline().rpartition(" ")
         assert held == "held by", holder.communicate()[1]
-        yield
-        node.run(["kill", number.strip()])
+        try:
+            yield
+        finally:
+            node.run(["kill", number.strip()])
     finally:
         holder.communicate(timeout=60)
 
