@@ -21,6 +21,7 @@ BOTH = ("node1", "node2")
 TOKEN_MS = 2000
 QUIET_S = 8
 """What was not done in this time is not going to be: longer than token, consensus and the device's times."""
+KNET_BACKOFF_S = 12
 _SOONER = f"model: net\n{corosync.FAST_DEVICE}"
 
 
@@ -141,6 +142,11 @@ class Pair:
         self.lab["node1"].run(["mount", "--bind", "/dev/null", f"{self.lab.directory}/power"])
         self.lab["node1"].unplug()
 
+    def cut_one_way(self) -> None:
+        """Drop node1's packets to node2, once knet uses its configured ping timeout. See safety.md."""
+        time.sleep(KNET_BACKOFF_S)
+        self.lab.cut("node1", "node2", both=False)
+
     def lose(self, machine: str) -> None:
         """`third` or `router`, until the nodes know."""
         self.lab.power_cut(machine)
@@ -153,7 +159,7 @@ STEPS: dict[str, Step] = {
     "n1 loses power": lambda pair: pair.lab.power_cut("node1"),
     "n1 hangs": lambda pair: pair.lab["node1"].pause(),
     "n1 loses all connectivity": Pair.isolate,
-    "packets from n1 to n2 are dropped": lambda pair: pair.lab.cut("node1", "node2", both=False),
+    "packets from n1 to n2 are dropped": Pair.cut_one_way,
     "the path between the nodes fails": lambda pair: pair.lab.cut("node1", "node2"),
     "n1 cannot reach the router": lambda pair: pair.lab.cut("node1", "router"),
     "the router is down": lambda pair: pair.lose("router"),
