@@ -36,9 +36,11 @@ _STOP_LISTS = re.compile(r"notify_stop_resource=(.*?) attributes/CRM_meta_notify
 
 
 def with_common_options(document: bytes) -> bytes:
-    """Remove the options that Pacemaker ignores, and set the option whose default differs in 2.1."""
+    """Remove the options and retry records that Pacemaker ignores, and set the option whose default differs in 2.1."""
     root = etree.fromstring(document)
     for pair in root.xpath("//meta_attributes/nvpair[@name = 'preempt' or @name = 'start-retry-delay']"):
+        pair.getparent().remove(pair)
+    for pair in root.xpath("status//nvpair[starts-with(@name, '#start-retries-')]"):
         pair.getparent().remove(pair)
     for options in root.iterfind("configuration/crm_config"):
         if PEER.is_version_3:
