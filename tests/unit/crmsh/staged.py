@@ -107,8 +107,16 @@ class Connection:
         return cluster.answers[0][2]
 
 
+class _RootBackend(LiveBackend):
+    """The shell runs as root, whichever user runs the tests."""
+
+    def is_filtered(self) -> bool:
+        with patch("os.geteuid", lambda: 0):
+            return super().is_filtered()
+
+
 def backend_of(cluster: Stage, node: str = "n1", user: str = "", *, tell=print, unknown=()) -> LiveBackend:
-    return LiveBackend(tell=tell, client=Client(lambda: Connection(cluster, node, user, unknown)))
+    return _RootBackend(tell=tell, client=Client(lambda: Connection(cluster, node, user, unknown)))
 
 
 @dataclass

@@ -19,7 +19,10 @@ NAMES, ADDRESSES = ["n1", "n2"], ["10.0.0.1", "10.0.0.2"]
 
 @pytest.fixture
 def app(tmp_path, monkeypatch):
-    """An application's directory. The temporary directory counts as an ordinary one."""
+    """An application's directory. The temporary directory counts as an ordinary one, and its owner as root."""
+    monkeypatch.setattr(
+        listing, "is_data", lambda path, status, owner: path_rules.is_data(path, status, owner or os.getuid())
+    )
     monkeypatch.setattr(listing, "VOLATILE", ("/run", "/proc", "/dev"))
     monkeypatch.setattr(listing, "DATA", (f"{tmp_path}/var",))
     (root := tmp_path / "app").mkdir()
