@@ -20,6 +20,7 @@ RELEASES = (
     "aa54cb9076def7bda0c2acdc9e5300233c6e404b",
     "6b56b6b01a830774c5da50d25297422980407d9b",
     "e4d20ff0675a77214e7f82062e2ad5b773d2a189",
+    "2e13244521f452fc770ac0df19eb9e2b34927909",
 )
 """All released commits, oldest first."""
 _STARTER = "#!{python} -I\nimport sys\nfrom {module} import {function}\nsys.exit({function}())\n"

@@ -18,6 +18,7 @@ CONTRACTS = {
     "aa54cb90": "docs/design/contracts.md",
     "6b56b6b0": "docs/design/contracts.md",
     "e4d20ff0": "docs/design/contracts.md",
+    "2e132445": "docs/design/contracts.md",
 }
 OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")

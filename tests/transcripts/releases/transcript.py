@@ -19,6 +19,7 @@ RELEASES = {
     "d": ("6b56b6b0", "1.0"),
     "e": ("4691e146", "1.0"),
     "f": ("e4d20ff0", "1.0"),
+    "g": ("2e132445", "1.0"),
 }
 """The commit and compatibility level of each release, by its letter in the transcripts."""
 MAIN_LEVELS = ("0.1", "1.0")
