@@ -34,8 +34,8 @@ _PATIENCE_MS = 60_000
 """The time after which the administrator gives up on a request."""
 
 
-class _RootBackend(LiveBackend):
-    """The simulated administrator is root, whichever user runs the sweep."""
+class RootBackend(LiveBackend):
+    """The simulated administrator is root, whichever user runs the simulation."""
 
     def is_filtered(self) -> bool:
         return False
@@ -64,7 +64,7 @@ class Administrator(Observer):
         client = Client(lambda: cast(FramedSocket, None))  # Every request is intercepted.
         client.intercept = self.answer
         out = io.StringIO()
-        shell = ShellSession(_RootBackend(client=client), force=force, display="plain", out_stream=out, err_stream=out)
+        shell = ShellSession(RootBackend(client=client), force=force, display="plain", out_stream=out, err_stream=out)
         shell.path, shell.debug, shell.wait, shell.json = [LEVEL], True, wait, output
         shell.dry_run = dry_run
         shell.ask = lambda _question: ""  # Never read the terminal on which the sweep runs.

@@ -35,6 +35,7 @@ from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from ipc import exit_codes
 from lab.simulator.scripted_cluster import Stage
+from lab.sweep.administrator import RootBackend
 from manage.cib_backend import LiveBackend
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
@@ -107,16 +108,8 @@ class Connection:
         return cluster.answers[0][2]
 
 
-class _RootBackend(LiveBackend):
-    """The shell runs as root, whichever user runs the tests."""
-
-    def is_filtered(self) -> bool:
-        with patch("os.geteuid", lambda: 0):
-            return super().is_filtered()
-
-
 def backend_of(cluster: Stage, node: str = "n1", user: str = "", *, tell=print, unknown=()) -> LiveBackend:
-    return _RootBackend(tell=tell, client=Client(lambda: Connection(cluster, node, user, unknown)))
+    return RootBackend(tell=tell, client=Client(lambda: Connection(cluster, node, user, unknown)))
 
 
 @dataclass
