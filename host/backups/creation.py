@@ -47,7 +47,7 @@ def stored_document(directories: NodeDirectories) -> Document:
         raise Failure(exit_codes.NO_SUCH, f"no cluster has run on this machine: {directories.cib}/cib.xml is missing")
     # The latest change may be only in the journal. Opening the store writes to it, so open a copy.
     with tempfile.TemporaryDirectory(dir=directories.state) as folder:
-        copy = shutil.copytree(directories.cib, Path(folder, "cib"))
+        copy = shutil.copytree(directories.cib, Path(folder, "cib"), ignore=shutil.ignore_patterns("*.new"))
         return Store.open(copy, validate).document
 
 

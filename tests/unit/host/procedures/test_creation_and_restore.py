@@ -96,6 +96,12 @@ def test_the_dry_run_of_an_interrupted_setup_reports_on_standard_output(machine)
     assert "would be rolled back" in machine.succeeds(INIT, dry_run=True).out
 
 
+def test_the_stored_cib_is_read_while_the_store_renames_a_file(machine):
+    machine.succeeds(RESTORE)
+    (machine.directories.cib / "cib.xml.new").symlink_to("gone")  # It is listed, but cannot be opened.
+    assert creation.stored_document(machine.directories).root.xpath("//*[@name='maintenance-mode']")
+
+
 def test_a_restore_needs_approval_and_starts_in_maintenance_mode(machine):
     (machine.directories.config / "ha.cf").touch()
     assert "already has cluster files" in machine.fails("cluster restore backup")
