@@ -2,7 +2,7 @@
 
 import pytest
 
-from lab.namespaces.node import LabError, Node
+from lab.namespaces.node import Node
 from lab.probe import boottime_ms
 from lab.testbed.journal import read, starts
 from tests.lab.conftest import RESOURCES, ClusterMaker, TestCluster, cib
@@ -139,13 +139,10 @@ def test_newer_cib_wins_even_if_the_outdated_node_starts_first(make_cluster: Clu
     cluster.wait("node1 is alone", lambda seen: seen.members == ("node1",), on="node1", since=cause)
     refused = cluster.lab["node1"].run(["crm", "configure", "property", "batch-limit=5"], check=False)
     assert refused.returncode != 0
+    # node1 reports its membership only after initdead, and then fences node2. The reset would interrupt a start.
+    cluster.lab.wait_for("the startup fencing", lambda: cluster.lab.fencings and cluster.lab["node2"].is_on)
     cause = boottime_ms()
-    try:
-        cluster.lab["node2"].start()
-    except LabError:
-        # On a slow machine, initdead has passed, and node1 resets node2 before it can join.
-        cluster.lab.wait_for("the reset", lambda: cluster.lab.fencings and cluster.lab["node2"].is_on)
-        cluster.lab["node2"].start()
+    cluster.lab["node2"].start()
     cluster.wait("both", lambda seen: len(seen.members) == 2 and seen.idle, on="node1", since=cause)
     cluster.wait_running(on="node1", since=boottime_ms())
     for name in cluster.names:
