@@ -96,6 +96,8 @@ class Store:
         """The last entry of the journal that cib.xml contains."""
         self._ahead: Persist | None = None
         """The newest version that is in the journal but not yet in cib.xml."""
+        self._superseded: Persist | None = None
+        """The version that `_ahead` or a direct write replaced before it was archived."""
         self._is_refusing = False
         """Whether the failure to update cib.xml from the journal was already logged."""
         self.is_kept = False
@@ -316,6 +318,8 @@ class Store:
         return True
 
     def _persist(self, effect: Persist, journal: bool) -> Persisted:
+        if self._ahead is not None and self._ahead.point.digest != effect.point.digest:
+            self._superseded = self._ahead
         if journal and self._journal.can_append(effect.document):
             # The disk may have space for the regular files even if the journal cannot grow.
             with suppress(OSError):
@@ -328,13 +332,17 @@ class Store:
     def _write_through(self, effect: Persist) -> None:
         """Write a version to cib.xml, cib.history and the archive."""
         self._save_external_edit()
+        before, self._superseded = self._superseded, None
         if self._is_same_document(effect.point):
             # Only the stamp changed, so only the record needs to be written.
             self._replace(RECORD, self._record(effect.point, self._current))
             self._files.sync()
             self._written(effect.point)
-        else:
-            self._write(pretty_printed(effect.document), effect.point)
+            return
+        # A burst of commits is written once, but undoing the last commit needs the version before it.
+        if before is not None and before is not effect and not self._is_same_document(before.point):
+            self._archive(pretty_printed(before.document))
+        self._write(pretty_printed(effect.document), effect.point)
 
     def _is_same_document(self, point: HistoryPoint) -> bool:
         current = self._current
@@ -382,7 +390,7 @@ class Store:
 
     def _archive(self, document: bytes) -> None:
         archives = self._files.numbers(ARCHIVE)
-        self._files.write(f"cib-{archives[-1] + 1 if archives else 0}.raw", document)
+        self._replace(f"cib-{archives[-1] + 1 if archives else 0}.raw", document)
         for number in archives[: max(0, len(archives) + 1 - ARCHIVES_MAX)]:
             self._files.remove(f"cib-{number}.raw")
 

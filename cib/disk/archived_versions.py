@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from html import unescape
 from pathlib import Path
 
@@ -46,7 +47,11 @@ def archived(directory: Path) -> tuple[ArchivedCib, ...]:
     numbers = sorted(
         (int(match[1]) for path in directory.iterdir() if (match := ARCHIVE.match(path.name))), reverse=True
     )
-    return tuple(_read(directory / f"cib-{number}.raw") for number in numbers)
+    found = []
+    for number in numbers:
+        with suppress(FileNotFoundError):  # The store deletes the oldest version when it adds one.
+            found.append(_read(directory / f"cib-{number}.raw"))
+    return tuple(found)
 
 
 def head_of(start: bytes) -> CibHead:

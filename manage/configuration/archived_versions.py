@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
@@ -10,6 +11,7 @@ from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib, archived
 from cib.tree.xml import Element, MalformedXml, parse_xml
+from cib.values.version import CibVersion, ConfigurationVersion
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
@@ -17,6 +19,10 @@ from manage.configuration.load_files import load_xml
 from manage.configuration.sections import configuration_in
 from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy
+
+ARCHIVING_S = 30.0
+"""How long to wait for the controller to archive the current version. It normally takes at most two seconds."""
+_POLL_S = 0.05
 
 
 class Checkpoint(Struct, frozen=True):
@@ -30,16 +36,38 @@ class Checkpoint(Struct, frozen=True):
     """The objects that the next commit changed. Empty if it changed only attributes of the root element."""
 
 
-def read_archived_versions(directory: Path) -> tuple[ArchivedCib, ...]:
-    """Return the archived configurations, the current one first. Raises Failure if there is no earlier one."""
+def read_archived_versions(directory: Path, current: ConfigurationVersion | None) -> tuple[ArchivedCib, ...]:
+    """Return the archived configurations, the current one first. Raises Failure if there is no earlier one.
+
+    A commit is acknowledged before it is archived, so this waits for the running cluster's version `current`.
+    """
+    deadline = time.monotonic() + ARCHIVING_S
     try:
-        found = archived(directory)
+        while (found := archived(directory)) and current is not None and _version_of(found[0]) < current:
+            if time.monotonic() > deadline:
+                text = (
+                    f"cannot identify the earlier versions: {directory} does not have the current version, {current}. "
+                    "Check this node's disk, or run the command on another node"
+                )
+                raise Failure(exit_codes.TIMEOUT, text)
+            time.sleep(_POLL_S)
     except OSError as error:
         text = f"cannot read the earlier versions in {directory}: {error.strerror}"
         raise Failure(exit_codes.ERROR, text) from None
     if len(found) < 2:
         raise Failure(exit_codes.ERROR, "there is no earlier version of the configuration on this node")
     return found
+
+
+def _version_of(archive: ArchivedCib) -> ConfigurationVersion:
+    admin_epoch, _, epoch = archive.version.partition(".")
+    return CibVersion.of({"admin_epoch": admin_epoch, "epoch": epoch}).configuration
+
+
+def has_gap(older: ArchivedCib, newer: ArchivedCib) -> bool:
+    """Return whether version numbers are missing between two archived versions, so that commits may be missing too."""
+    before, after = _version_of(older), _version_of(newer)
+    return after.admin_epoch == before.admin_epoch and after.epoch > before.epoch + 1
 
 
 def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:

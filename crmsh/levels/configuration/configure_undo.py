@@ -9,7 +9,7 @@ from crmsh.levels.configuration.configure_commit import commit_implicitly
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
-from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
+from manage.configuration.archived_versions import Checkpoint, has_gap, load_version, read_archived_versions
 from manage.configuration.archived_versions import checkpoints as checkpoints_of
 
 CHECKPOINTS_SHOWN = 21
@@ -30,7 +30,13 @@ def undo(session: ShellSession, arguments: list[str]) -> None:
     if line:
         session.info(f"undone: {line}")
     elif session.backend.live and not session.copy.changed:
-        _load_version(session, _versions()[1])
+        current, previous, *_ = _versions(session)
+        if has_gap(previous, current):
+            session.warning(
+                f"this node has no version between {previous.version} and {current.version}, so more than one commit "
+                "may be undone. A node lacks the versions that were committed while it was down"
+            )
+        _load_version(session, previous)
     else:
         raise CommandError("there is nothing to undo")
 
@@ -46,7 +52,7 @@ def redo(session: ShellSession, arguments: list[str]) -> None:
 
 def checkpoints(session: ShellSession, arguments: list[str]) -> None:
     """List the earlier committed versions, or load one into the working copy."""
-    versions = _versions()
+    versions = _versions(session)
     if arguments:
         if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):
             raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
@@ -66,8 +72,9 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
         session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
 
 
-def _versions() -> tuple[ArchivedCib, ...]:
-    return read_archived_versions(NodeDirectories.from_environment().cib)
+def _versions(session: ShellSession) -> tuple[ArchivedCib, ...]:
+    current = session.backend.parsed().version.configuration if session.backend.live else None
+    return read_archived_versions(NodeDirectories.from_environment().cib, current)
 
 
 def _load_version(session: ShellSession, version: ArchivedCib) -> None:

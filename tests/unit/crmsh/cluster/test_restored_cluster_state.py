@@ -47,7 +47,7 @@ def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path]:
     old, cib = tmp_path / "old.xml", tmp_path / "cib.xml"
     monkeypatch.setenv("CIB_file", str(cib))
     monkeypatch.setenv("CIB_shadow_dir", str(tmp_path))
-    monkeypatch.setattr(configure_undo, "_versions", lambda: [None, SimpleNamespace(path=str(old), version="0.1")])
+    monkeypatch.setattr(configure_undo, "_versions", lambda _: [None, SimpleNamespace(path=str(old), version="0.1")])
     return old, cib
 
 

@@ -119,7 +119,7 @@ def checkpoint(cib, monkeypatch):
     old = cib.with_name("old.xml")
     old.write_text(TWO_NODES)
     run(old, "resource stop site")
-    monkeypatch.setattr(configure_undo, "_versions", lambda: [None, SimpleNamespace(path=str(old), version="0.4")])
+    monkeypatch.setattr(configure_undo, "_versions", lambda _: [None, SimpleNamespace(path=str(old), version="0.4")])
 
 
 @pytest.mark.usefixtures("checkpoint")
