@@ -47,8 +47,13 @@ def stored_document(directories: NodeDirectories) -> Document:
         raise Failure(exit_codes.NO_SUCH, f"no cluster has run on this machine: {directories.cib}/cib.xml is missing")
     # The latest change may be only in the journal. Opening the store writes to it, so open a copy.
     with tempfile.TemporaryDirectory(dir=directories.state) as folder:
-        copy = shutil.copytree(directories.cib, Path(folder, "cib"), ignore=shutil.ignore_patterns("*.new"))
+        copy = shutil.copytree(directories.cib, Path(folder, "cib"), copy_function=_copy_if_present)
         return Store.open(copy, validate).document
+
+
+def _copy_if_present(source: str, target: str) -> None:
+    with suppress(FileNotFoundError):  # A running store renames temporary files and deletes old archives.
+        shutil.copy2(source, target)
 
 
 def create_backup(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:

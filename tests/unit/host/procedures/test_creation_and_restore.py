@@ -96,9 +96,10 @@ def test_the_dry_run_of_an_interrupted_setup_reports_on_standard_output(machine)
     assert "would be rolled back" in machine.succeeds(INIT, dry_run=True).out
 
 
-def test_the_stored_cib_is_read_while_the_store_renames_a_file(machine):
+@pytest.mark.parametrize("name", ["cib.xml.new", "cib-99.raw"])
+def test_the_stored_cib_is_read_while_the_store_removes_a_file(machine, name):
     machine.succeeds(RESTORE)
-    (machine.directories.cib / "cib.xml.new").symlink_to("gone")  # It is listed, but cannot be opened.
+    (machine.directories.cib / name).symlink_to("gone")  # It is listed, but cannot be opened.
     assert creation.stored_document(machine.directories).root.xpath("//*[@name='maintenance-mode']")
 
 
