@@ -16,8 +16,20 @@ class ConfigurationVersion(NamedTuple):
     admin_epoch: int
     epoch: int
 
+    @classmethod
+    def parse(cls, text: str) -> ConfigurationVersion:
+        """Read the first two components of a dotted version. Missing or non-numeric components are 0."""
+        admin_epoch, epoch, *_ = *text.split("."), None
+        return cls(_number(admin_epoch), _number(epoch))
+
     def __str__(self) -> str:
         return f"{self.admin_epoch}.{self.epoch}"
+
+
+def has_gap(older: str, newer: str) -> bool:
+    """Return whether two dotted versions are not consecutive, so that there may have been commits between them."""
+    admin_epoch, epoch = ConfigurationVersion.parse(older)
+    return ConfigurationVersion.parse(newer) != (admin_epoch, epoch + 1)
 
 
 class CibVersion(NamedTuple):

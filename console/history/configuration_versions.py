@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.errors import CibError
+from cib.values.version import ConfigurationVersion, has_gap
 from console.history.cache import FileCache, stamp
 from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
-from ipc.text.integer_parsing import is_number
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.tool_error import Failure
 from manage.history.cib_versions import (
@@ -67,9 +67,7 @@ class Version(Struct, frozen=True):
     @property
     def skipped(self) -> bool:
         """Return whether versions are missing between this one and its archived predecessor."""
-        return bool(self.followed) and number_of(self.version) != (
-            number_of(self.followed)[0], number_of(self.followed)[1] + 1,
-        )  # fmt: skip
+        return bool(self.followed) and has_gap(self.followed, self.version)
 
 
 class Versions(Struct, frozen=True):
@@ -77,12 +75,6 @@ class Versions(Struct, frozen=True):
 
     versions: list[Version]
     missing: list[Missing]
-
-
-def number_of(version: str) -> tuple[int, int]:
-    """Return the sort key (admin_epoch, epoch) of a version string."""
-    epochs = [int(part) if is_number(part) else 0 for part in version.split(".")]
-    return epochs[0], epochs[1] if len(epochs) > 1 else 0
 
 
 def archived_versions(archive: NodeArchive, memory: FileCache) -> list[ArchivedVersion]:
@@ -174,11 +166,12 @@ def all_versions(parts: Iterable[Iterable[Version]]) -> list[Version]:
             continue
         best, other = (one, known) if _knows_more(one, known) else (known, one)
         found[key] = replace(best, kept_by=tuple(dict.fromkeys((*best.kept_by, *other.kept_by))))
-    return sorted(found.values(), key=lambda one: (number_of(one.version), one.at), reverse=True)
+    return sorted(found.values(), key=lambda one: (ConfigurationVersion.parse(one.version), one.at), reverse=True)
 
 
 def _knows_more(one: Version, other: Version) -> bool:
-    return (number_of(one.followed), not one.unread) > (number_of(other.followed), not other.unread)
+    first, second = ((ConfigurationVersion.parse(each.followed), not each.unread) for each in (one, other))
+    return first > second
 
 
 def covering(versions: Iterable[Version], name: str) -> Version:
@@ -187,9 +180,11 @@ def covering(versions: Iterable[Version], name: str) -> Version:
     If it was not archived, return the next archived version, which includes its changes. Raises Failure.
     """
     known = list(versions)
-    wanted = number_of(name)
+    wanted = ConfigurationVersion.parse(name)
     for one in reversed(known):
-        if one.version == name or (one.followed and number_of(one.followed) < wanted < number_of(one.version)):
+        if one.version == name or (
+            one.followed and ConfigurationVersion.parse(one.followed) < wanted < ConfigurationVersion.parse(one.version)
+        ):
             return one
     near = did_you_mean(name, [one.version for one in known])
     raise Failure(exit_codes.NO_SUCH, f"no node has archived configuration version '{name}'{near}")

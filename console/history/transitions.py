@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from cib.disk.archived_versions import HEAD_BYTES, head_of
 from cib.errors import CibError
+from cib.values.version import ConfigurationVersion
 from console.history.cache import FileCache
-from console.history.configuration_versions import number_of
 from console.history.node_history_files import Missing, NodeArchive
 from console.history.past_cluster_states import snapshot_of
 from console.history.timeline import TimelineFilter, merge_timelines, node_timeline
@@ -110,8 +110,8 @@ def _led_to(archive: NodeArchive, before: StoredFile | None, until: float, memor
     wanted = TimelineFilter(since, until + 0.001, CAUSES)
     found = merge_timelines([node_timeline(archive, wanted, memory)], wanted).happenings
     if before is not None:  # Exclude changes that the previous transition already handled.
-        known = number_of(head_of(read_document(before, HEAD_BYTES)).version)
-        found = [one for one in found if not one.version or number_of(one.version) > known]
+        known = ConfigurationVersion.parse(head_of(read_document(before, HEAD_BYTES)).version)
+        found = [one for one in found if not one.version or ConfigurationVersion.parse(one.version) > known]
     return found[:LED_MAX][::-1]
 
 

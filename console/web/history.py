@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from cib.values.version import ConfigurationVersion
 from console.history.cache import FileCache
 from console.history.configuration_diff import Changes, changes_in, compared, documents_of, masked_for_peers
 from console.history.configuration_versions import (
@@ -19,7 +20,6 @@ from console.history.configuration_versions import (
     all_versions,
     covering,
     introducing_versions,
-    number_of,
     versions_of,
 )
 from console.history.log_lines import Lines, all_lines, lines_of
@@ -172,7 +172,7 @@ class HistoryQueries:
         def wanted() -> tuple[set[str], tuple[int, int]]:
             snapshot = visitor.watcher.overview()
             deeds = {each.deed for each in health(snapshot).findings if each.deed and snapshot.is_whole}
-            return deeds, number_of(snapshot.brief_status.summary.state)
+            return deeds, ConfigurationVersion.parse(snapshot.brief_status.summary.state)
 
         deeds, in_force = await self._engine.run(wanted)
         try:
@@ -184,7 +184,7 @@ class HistoryQueries:
                     lambda: all_versions(versions_of(each, self._memory) for each in shelves)
                 )
                 found = await asyncio.wait_for(reading, MAKERS_S)
-                self._made = number_of(found[0].version) if found else in_force, found
+                self._made = ConfigurationVersion.parse(found[0].version) if found else in_force, found
         except (Failure, TimeoutError):
             return {}
         return introducing_versions(deeds, self._made[1]) if self._made[0] == in_force else {}

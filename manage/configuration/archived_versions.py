@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib, archived
 from cib.tree.xml import Element, MalformedXml, parse_xml
-from cib.values.version import CibVersion, ConfigurationVersion
+from cib.values.version import ConfigurationVersion
 from ipc import exit_codes
 from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
@@ -43,7 +43,7 @@ def read_archived_versions(directory: Path, current: ConfigurationVersion | None
     """
     deadline = time.monotonic() + ARCHIVING_S
     try:
-        while (found := archived(directory)) and current is not None and _version_of(found[0]) < current:
+        while (found := archived(directory)) and current and ConfigurationVersion.parse(found[0].version) < current:
             if time.monotonic() > deadline:
                 text = (
                     f"cannot identify the earlier versions: {directory} does not have the current version, {current}. "
@@ -57,17 +57,6 @@ def read_archived_versions(directory: Path, current: ConfigurationVersion | None
     if len(found) < 2:
         raise Failure(exit_codes.ERROR, "there is no earlier version of the configuration on this node")
     return found
-
-
-def _version_of(archive: ArchivedCib) -> ConfigurationVersion:
-    admin_epoch, _, epoch = archive.version.partition(".")
-    return CibVersion.of({"admin_epoch": admin_epoch, "epoch": epoch}).configuration
-
-
-def has_gap(older: ArchivedCib, newer: ArchivedCib) -> bool:
-    """Return whether version numbers are missing between two archived versions, so that commits may be missing too."""
-    before, after = _version_of(older), _version_of(newer)
-    return after.admin_epoch == before.admin_epoch and after.epoch > before.epoch + 1
 
 
 def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from cib.disk.archived_versions import archived
 from cib.document import Document
 from cib.values.attribute_names import FAIL_COUNT, FailureName
+from cib.values.version import ConfigurationVersion
 from crmd.incidents.last_drill_result import DrillAnswer, Drilled
 from manage.common.durations import human_duration
 from manage.common.tool_error import Failure
@@ -233,5 +234,5 @@ def _failures(document: Document) -> Iterator[str]:
                 yield f"{failure.resource} on {state.get('uname', '')}"
 
 
-def _number(one: ArchivedVersion) -> tuple[int, ...]:
-    return tuple(int(part) if part.isdecimal() else 0 for part in one.head.version.split("."))
+def _number(one: ArchivedVersion) -> ConfigurationVersion:
+    return ConfigurationVersion.parse(one.head.version)

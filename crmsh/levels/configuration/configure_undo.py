@@ -5,11 +5,12 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib
+from cib.values.version import has_gap
 from crmsh.levels.configuration.configure_commit import commit_implicitly
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
-from manage.configuration.archived_versions import Checkpoint, has_gap, load_version, read_archived_versions
+from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
 from manage.configuration.archived_versions import checkpoints as checkpoints_of
 
 CHECKPOINTS_SHOWN = 21
@@ -31,7 +32,7 @@ def undo(session: ShellSession, arguments: list[str]) -> None:
         session.info(f"undone: {line}")
     elif session.backend.live and not session.copy.changed:
         current, previous, *_ = _versions(session)
-        if has_gap(previous, current):
+        if has_gap(previous.version, current.version):
             session.warning(
                 f"this node has no version between {previous.version} and {current.version}, so more than one commit "
                 "may be undone. A node lacks the versions that were committed while it was down"
