@@ -10,7 +10,10 @@ from tests.lab.conftest import ClusterMaker, TestCluster
 
 pytestmark = pytest.mark.lab
 
-AGENT = '#!/bin/sh\nenv | grep ^CRM_alert_ | tr "\\n" "\\t" >>"$CRM_alert_recipient"; echo >>"$CRM_alert_recipient"\n'
+AGENT = r"""#!/bin/sh
+# Agents run concurrently, so each appends its line in a single write.
+printf '%s\n' "$(env | grep ^CRM_alert_ | tr '\n' '\t')" >>"$CRM_alert_recipient"
+"""
 OF_PACEMAKER = Path("/usr/share/pacemaker/alerts/alert_file.sh.sample")
 CONFIGURED = """\
 configure
@@ -63,11 +66,14 @@ def test_each_event_triggers_one_alert_with_the_expected_variables(make_cluster:
 
     lab.power_cut("node1")
     lab.wait_for("the fencing is told", lambda: bool(of(cluster, "node2", "fencing")))
+    lab.wait_for("the node's loss is reported", lambda: bool(of(cluster, "node2", "node")))
     (fencing,) = of(cluster, "node2", "fencing")
     assert (fencing["node"], fencing["task"], fencing["rc"]) == ("node1", "reboot", "0")
     assert [(run["node"], run["desc"]) for run in of(cluster, "node2", "node")] == [("node1", "lost")]
     if OF_PACEMAKER.exists():
         theirs = node2.file("/var/tmp/theirs")
-        lab.wait_for("Pacemaker's agent has written both", lambda: len(theirs.read_text().splitlines()) == 2)
+        lab.wait_for(
+            "Pacemaker's agent has written both", lambda: theirs.exists() and theirs.read_text().count("\n") == 2
+        )
         assert "Node 'node1' is now 'lost'" in theirs.read_text()
         assert "Fencing Operation reboot of node1 by node2" in theirs.read_text()
