@@ -36,6 +36,8 @@ class Soak:
         self._say = say
         self._judge = RecoveryChecker(site.lab, MARKERS, lambda: None, site.members)
         self._begun = boottime()
+        self._compared_until = 0.0
+        """The time of the last row that was compared with `crm history`, in seconds since the epoch."""
         self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[], engine=site.lab.engine)
 
     def run(self, minutes: float) -> None:
@@ -57,9 +59,15 @@ class Soak:
             self._compare_outages()
 
     def _compare_outages(self) -> None:
-        """Compare the database outages in `crm history` with those that the client observed."""
+        """Compare the database outages in `crm history` with those that the client observed since the last call."""
+        since = self._compared_until
         told = self._site.lab["node1"].run(["crm", "history", "incidents", "--json", SERVICE]).stdout
-        self.result.bounded, self.result.misjudged = compare(self._times_of_rows(), outages_in(told, SERVICE))
+        rows = [at for at in self._times_of_rows() if at >= since]
+        outages = [each for each in outages_in(told, SERVICE) if not 0 < each.back_at / 1000 < since]
+        bounded, misjudged = compare(rows, outages)
+        self.result.bounded += bounded
+        self.result.misjudged += misjudged
+        self._compared_until = max(rows, default=since)
 
     def _times_of_rows(self) -> list[float]:
         """Return the time of each acknowledged row, in seconds since the epoch."""
@@ -77,13 +85,18 @@ class Soak:
         )
         self._say(f"{number}: {harm}")
 
+        def inject() -> None:
+            if any(fault.kind == "restored_snapshot" for fault in planned.faults):
+                self._compare_outages()  # The rollback may erase the only record of an earlier outage.
+            harm.inject_faults()
+
         def recover() -> None:
             try:
                 self._await_rest()
             finally:
                 harm.end()
 
-        return Round(number, str(harm), harm.inject_faults, recover)
+        return Round(number, str(harm), inject, recover)
 
     def _record(self, one: RoundResult) -> None:
         if one.failures:

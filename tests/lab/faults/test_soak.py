@@ -7,6 +7,7 @@ import pytest
 from lab.namespaces import corosync
 from lab.soak.cluster import ADDRESS, PLACE, Site, lacking
 from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
+from lab.soak.rounds import Round, SoakFault
 from lab.soak.runner import Soak
 from lab.testbed import containers
 from tests.seeds import BULK, first_seed
@@ -57,3 +58,20 @@ def test_the_combined_soak_passes_and_detects_a_guest_that_runs_twice():
         other = next(node for node in site.lab.nodes.values() if node is not site.host(GUEST))
         other.run([AGENT, "start"], env={"OCF_RESKEY_file": f"{site.lab.directory}/ledgers/{GUEST}"})
         site.lab.wait_for("writes are lost", lambda: site.writes()[GUEST].lost)
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.long(seconds=35, watches=("lab/soak/", "crmd/incidents/"))
+def test_an_outage_is_compared_before_its_only_witness_is_rolled_back(monkeypatch):
+    if reason := lacking():
+        pytest.skip(reason)
+    power_cut = Round(1, "slow", 11.0, 15.0, (SoakFault("power", True, 0.0, 0.0, ()),))
+    rollback = Round(2, "quick", 0.0, 4.0, (SoakFault("restored_snapshot", True, 0.0, 0.0, ()),))
+    rounds = iter((power_cut, rollback))
+    monkeypatch.setattr("lab.soak.runner.draw", lambda *_: next(rounds))
+    with closing(Site(2)) as site:
+        soak = Soak(site, 0, print)
+        soak.run(5)
+    assert soak.result.good, soak.result
+    assert len(soak.result.rounds) == 2
+    assert soak.result.bounded >= 2
