@@ -30,7 +30,8 @@ def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
             file.write(data)
         return
     directory, short = os.path.split(path)
-    temporary = os.path.join(directory, f".{short[:200]}.{os.getpid()}")
+    # A PID is not unique: a crash can leave the file behind, and pg_rewind can copy it from another node.
+    temporary = os.path.join(directory, f".{short[:200]}.{os.urandom(8).hex()}")
     flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW
     # Keep the file private until its final permissions are set.
     descriptor = os.open(temporary, flags, 0o666 if before is None and mode is None else 0o600)

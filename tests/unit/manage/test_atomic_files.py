@@ -50,6 +50,15 @@ def test_failed_write_keeps_the_old_file_and_leaves_no_temporary_file(
     assert path.read_bytes() == b"old"
 
 
+def test_temporary_file_of_an_interrupted_write_with_the_same_pid_blocks_nothing(tmp_path, monkeypatch):
+    path = tmp_path / "a"
+    with monkeypatch.context() as crash:
+        crash.setattr(os, "replace", lambda *_: None)
+        atomic_write.replace_file(path, b"interrupted")
+    atomic_write.replace_file(path, b"new")
+    assert path.read_bytes() == b"new"
+
+
 def test_file_held_open_keeps_its_inode(tmp_path: Path) -> None:
     path = tmp_path / "a"
     path.write_bytes(b"a long old content")
