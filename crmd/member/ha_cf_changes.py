@@ -34,10 +34,10 @@ class LocalFiles:
         """Send the result of a change to ha.cf or authkeys to the DC, unless a new DC election has taken place since
         the request.
 
-        The result includes this node's disk status, which is normally based on free space. If writing the CIB has
-        failed, pass the error as `disk_failure`, and it is reported instead.
+        The result includes this node's disk status. If writing the CIB has failed, pass the error as `disk_failure`.
+        That error is reported unless the status already names a cause, such as a full disk.
         """
-        if answer.now is not None and disk_failure:
+        if answer.now is not None and not answer.now.disk:
             answer = replace(answer, now=replace(answer.now, disk=disk_failure))
         ordered_in, number = self._orders.pop(answer.number, (None, 0))
         if ordered_in == term:
