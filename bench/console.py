@@ -40,7 +40,7 @@ from crmd.messages import AskOutline, Outline
 from crmd.serving.cluster_summary import outline
 from host.health import assessment
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.cib_source import ConnectionStatus, LoadedCib, Outlined
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread

@@ -23,8 +23,8 @@ from typing import Generic, NoReturn, TypeVar
 import msgspec
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from ocf.lib import process_table
 

@@ -17,8 +17,8 @@ from host.joining import remoted_control
 from ipc import exit_codes
 from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
-from manage.common.tool_error import Failure
 
 ANSWER_S_MAX = 60.0
 

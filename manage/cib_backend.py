@@ -16,10 +16,10 @@ from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
+from ipc.tool_error import BackendError as BackendError  # re-exported for this module's importers
+from ipc.tool_error import Failure
 from manage.common.atomic_files import rewrite
 from manage.common.compression import packed, unpacked
-from manage.common.tool_error import BackendError as BackendError  # re-exported for this module's importers
-from manage.common.tool_error import Failure
 
 if TYPE_CHECKING:
     from cib import operations, schema

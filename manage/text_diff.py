@@ -9,7 +9,7 @@ from cib.access.masking import without_secrets
 from cib.tree.xml import Element, MalformedXml, serialise, to_text, without_status
 from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.sections import configuration_in
 from manage.configuration.show import select, text_of
 from manage.configuration.working_copy import WorkingCopy

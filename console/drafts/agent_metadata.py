@@ -11,6 +11,7 @@ from cib.catalogue.option_definition import Setting
 from cib.tree.xml import MalformedXml
 from crmd.client_errors import ClientError
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.agents.metadata import (
     AgentMetadata,
     AgentParameter,
@@ -21,7 +22,6 @@ from manage.agents.metadata import (
     standards,
 )
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.language.agent_names import agent_text, find_agent
 from manage.language.parsed_objects import AgentSpec
 

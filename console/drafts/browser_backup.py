@@ -11,8 +11,8 @@ from cib.tree.xml import Element
 from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
 from console.drafts.store import Drafts
 from console.drafts.text_editing import lines_of, replace_from_text
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.configuration.masked_secrets import owner_of
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.sections import configuration_in

@@ -25,8 +25,8 @@ from console.drafts.text_editing import (
     xml_of_object,
 )
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.comments import comment_lines
 from manage.configuration.load_objects import replace_objects
 from manage.configuration.sections import kind_of, object_id

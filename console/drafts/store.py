@@ -7,8 +7,8 @@ import time
 from console.drafts.draft import Draft, DraftStage, copy_of
 from console.drafts.masked_secrets import masks_left
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.configuration.commit import Conflict, commit
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.cib_without_status import WithoutStatus

@@ -8,8 +8,8 @@ from cib.access.masking import without_secrets
 from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
 from console.drafts.delete_and_revert import in_its_section
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects, replace_objects
 from manage.configuration.masked_secrets import unmask_xml

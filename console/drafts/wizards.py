@@ -12,10 +12,10 @@ from cib.configuration import cluster_options, fenceable_nodes
 from cib.tree.xml import descendants
 from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions
 from manage.agents.metadata import AgentMetadata
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line

@@ -14,8 +14,8 @@ from cib.values.version import ConfigurationVersion, has_gap
 from console.history.cache import FileCache, stamp
 from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.history.cib_versions import (
     ArchivedVersion,
     archived_versions_in,

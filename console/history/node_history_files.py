@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from cib.disk.archived_versions import ARCHIVE, HEAD_BYTES
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.history.cib_versions import read_document
 from manage.history.log_file_handle import StoredFile, stored_file_at
 from manage.history.log_files import with_rotated

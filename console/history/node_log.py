@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.history.newest_log_entries import WINDOW_BYTES, Window, read_window
 
 

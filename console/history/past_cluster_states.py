@@ -8,8 +8,8 @@ from cib.errors import CibError
 from console.history.cache import FileCache, stamp
 from console.history.node_history_files import NodeArchive
 from host.health import assessment
+from ipc.tool_error import Failure
 from manage.common.compression import plain_name
-from manage.common.tool_error import Failure
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.history.cib_versions import read_document

@@ -12,8 +12,8 @@ from msgspec import Struct
 from console.history.node_history_files import Missing, NodeArchive
 from console.history.node_log import read_entries
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.compression import packed
-from manage.common.tool_error import Failure
 from manage.history.cib_versions import read_document
 from manage.history.log_file_handle import StoredFile
 from manage.history.log_locations import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name

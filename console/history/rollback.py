@@ -12,10 +12,10 @@ from cib.errors import CibError
 from cib.tree.xml import parse_xml
 from console.history.configuration_versions import Version
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.actions.undo import conflicting_names, revert_change, undo_conflicts, with_current_secrets
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.configuration.archived_versions import load_configuration_from
 from manage.configuration.commit import commit
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback

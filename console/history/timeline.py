@@ -14,8 +14,8 @@ from console.history.configuration_versions import Version, all_versions, versio
 from console.history.node_history_files import Missing, NodeArchive
 from console.history.node_log import read_entries
 from console.history.past_cluster_states import plan_summary
+from ipc.tool_error import Failure
 from manage.common.compression import plain_name
-from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry
 from manage.history.newest_log_entries import Window, entries_after
 from manage.history.timeline import Happening, Kind

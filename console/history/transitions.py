@@ -14,9 +14,9 @@ from console.history.node_history_files import Missing, NodeArchive
 from console.history.past_cluster_states import snapshot_of
 from console.history.timeline import TimelineFilter, merge_timelines, node_timeline
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.compression import plain_name
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.history.cib_versions import changes_between, configuration_in, read_document
 from manage.history.log_file_handle import StoredFile
 from manage.history.timeline import Happening, Kind

@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 
 from msgspec import Struct
 
+from ipc.tool_error import Failure
 from manage.common.text_files import text_of
-from manage.common.tool_error import Failure
 
 FILE = "clusters"
 CLUSTERS_MAX, ADDRESSES_MAX = 100, 8

@@ -41,8 +41,8 @@ from ipc.access.user_groups import groups_of
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from ipc.log.record import Note
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 
 if TYPE_CHECKING:
     from console.privileged import wizard_preparation

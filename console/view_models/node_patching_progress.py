@@ -8,8 +8,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.status.node_patching import patching_step, remaining_resources
 

@@ -16,13 +16,13 @@ from cib.requests import Request
 from console.privileged.accounts import AccessRegister, ActiveLogin, Certificate, Person, TokenInfo
 from ipc import exit_codes
 from ipc.access.peer_credentials import GROUP
+from ipc.tool_error import Failure
 from manage.actions.acl_roles import ALL, ROLE_DESCRIPTIONS, role_of
 from manage.actions.edit_configuration import edit, read_copy, set_property
 from manage.actions.nodes import change_attribute
 from manage.actions.resource_parameters import set_meta_of
 from manage.cib_backend import Backend, BackendError
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.frontend.cluster_snapshot import Snapshot
 

@@ -27,8 +27,8 @@ from console.web.session_revocation import END, AccountOperations, Revocation
 from console.web.template_rendering import render
 from console.web.user_groups import Groups
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.common.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 

@@ -16,7 +16,7 @@ from starlette.requests import Request
 from console.background_computations import BackgroundResults
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.action_queue import (
     UNKNOWN,
     ActionQueue,

@@ -27,8 +27,8 @@ from console.web.request_bodies import body_of, form_of
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import preview_url, render
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.common.tool_error import Failure
 from manage.frontend.actions.action_queue import UNDO_JOB, WORKING, ActionQueue, Job, Shown
 from manage.frontend.actions.catalogue import KINDS
 from manage.frontend.actions.definitions import Order

@@ -49,7 +49,7 @@ from console.web.template_rendering import STATIC, render
 from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.action_queue import ActionQueue
 from manage.frontend.cluster_snapshot import NEWEST, Snapshot
 from manage.frontend.page_render_thread import PageThread

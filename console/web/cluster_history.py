@@ -20,9 +20,9 @@ from console.web.error_responses import API
 from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.history.log_locations import HistorySource
 from pengine.local_timezone import process_zone

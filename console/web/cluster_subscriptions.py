@@ -18,9 +18,9 @@ from console.web.user_groups import Groups
 from crmd.client import Client
 from host.health import assessment
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.blocking_client import FramedSocket
 from manage.cib_backend import Backend, LiveBackend
-from manage.common.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread

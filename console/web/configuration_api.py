@@ -18,7 +18,7 @@ from console.web.draft_route_helpers import DraftContext
 from console.web.error_responses import API
 from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.as_json import exported
 from manage.configuration.show import select, xml_of
 from manage.configuration.working_copy import WorkingCopy

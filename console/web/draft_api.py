@@ -30,8 +30,8 @@ from console.web.request_bodies import body_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.cluster_snapshot import Snapshot

@@ -20,8 +20,8 @@ from console.web.error_responses import path_of
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.cluster_snapshot import Snapshot

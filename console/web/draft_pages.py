@@ -21,9 +21,9 @@ from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import select
 from manage.frontend.cluster_snapshot import Snapshot

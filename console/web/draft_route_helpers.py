@@ -23,8 +23,8 @@ from console.web.page_snapshots import snapshot_for
 from console.web.request_context import context_of
 from console.web.template_rendering import render
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.frontend.actions.action_queue import ActionQueue, Shown
 from manage.frontend.actions.definitions import Order
 from manage.frontend.cluster_snapshot import Snapshot

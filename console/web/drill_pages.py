@@ -27,8 +27,8 @@ from crmd.incidents.operation_timings import Starts
 from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
 from crmd.messages import FencingChecked
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
-from manage.common.tool_error import Failure
 from manage.drill import forecast_output
 from manage.drill.forecast_inputs import Evidence, with_disks, with_ha_cf
 from manage.frontend.cluster_subscription import ClusterFeed

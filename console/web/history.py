@@ -33,7 +33,7 @@ from console.web.cluster_history import HERE, ClusterHistory, HistoryScope, hist
 from console.web.history_query import forwarded_range, requested_filter, requested_range
 from console.web.page_snapshots import snapshot_for
 from console.web.request_context import context_of
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.health_findings import health
 from manage.frontend.view_models.resource_details import ResourceDetails, resource_details

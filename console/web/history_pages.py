@@ -23,7 +23,7 @@ from console.web.page_layout_context import Head
 from console.web.request_context import context_of
 from console.web.template_rendering import render
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.last_operations import events

@@ -19,8 +19,8 @@ from console.web.request_context import context_of
 from console.web.template_rendering import render
 from crmd.incidents.storage import NodeIncidents
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
-from manage.common.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.incidents import Record, incident_view, record
 from manage.history import incidents

@@ -8,7 +8,7 @@ import time
 import msgspec
 
 from host.health import assessment
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread

@@ -19,8 +19,8 @@ from console.web.page_layout_context import Head
 from console.web.peer_console_client import ask_console
 from console.web.request_context import context_of
 from console.web.template_rendering import render
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.common.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.overview import Overview
 from manage.status.health_finding import WRONG

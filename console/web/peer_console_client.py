@@ -15,9 +15,9 @@ from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
 from console.web.error_responses import ProblemDetails
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 
 ANSWER_S = 3.0
 """The total timeout for connecting, sending a request and reading the response."""

@@ -16,8 +16,8 @@ from console.web.error_responses import API
 from console.web.page_layout_context import Head
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import render
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.common.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.health_findings import Health
 from manage.frontend.view_models.nodes import Node

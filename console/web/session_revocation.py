@@ -13,7 +13,7 @@ from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
 from console.web.peer_console_client import Peers
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 END = "/api/v1/access/end"
 _RC = {"login": exit_codes.DISCONNECT, "rights": exit_codes.INSUFFICIENT_PRIVILEGES, "missing": exit_codes.NO_SUCH}

@@ -25,8 +25,8 @@ from console.web.template_rendering import render
 from console.what_if.injected_events import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
 from console.what_if.scenario_simulation import Supposed, simulate_scenario
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.common.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 

@@ -28,10 +28,10 @@ from console.web.draft_route_helpers import PLACE, DraftContext, reasons
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.agents.metadata import AgentMetadata, agent_types
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.language.parsed_objects import AgentSpec

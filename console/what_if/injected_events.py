@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.simulation.editable_status import QuorumRule, StatusCopy
 from manage.simulation.injected_events import (

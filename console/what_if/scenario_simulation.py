@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from console.what_if.injected_events import LOST, STEPS_MAX, Supposition, inject_event
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.simulation.editable_status import StatusCopy
 from manage.simulation.placement_explanation import text_lines

@@ -11,7 +11,7 @@ from crmsh.full_screen.pages import section
 from crmsh.full_screen.text import Span
 from crmsh.full_screen.views import TableRow, TableView, TextView, View
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.action_queue import DONE, WORKING, ActionQueue, Job, Shown
 from manage.frontend.actions.catalogue import KINDS, Order, title_of
 from manage.frontend.actions.move_destinations import MOVES, node_alternatives

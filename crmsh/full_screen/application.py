@@ -27,7 +27,7 @@ from crmsh.full_screen.pacemaker_layout import PacemakerLayout
 from crmsh.full_screen.text import ALARM, BAR, HEADING, SELECTED, Line, Span, printable
 from crmsh.full_screen.views import TextView
 from host.health import assessment
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.job_records import DONE, WORKING, Job
 from manage.frontend.cluster_snapshot import Snapshot, SnapshotCache
 from manage.frontend.cluster_subscription import OLDEST_S, ClusterFeed

@@ -16,9 +16,9 @@ from crmd.remote_access.client import log_in
 from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from ipc.transport.blocking_client import DaemonUnreachable
 from manage.cib_backend import Backend, LiveBackend
-from manage.common.tool_error import Failure
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.view_models.write_restrictions import RestrictedSnapshots
 

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 
 CHECKOUT = Path(__file__).parents[2]
 """The root of the source tree, if this module runs from one."""

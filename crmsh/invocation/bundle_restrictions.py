@@ -9,8 +9,8 @@ from __future__ import annotations
 import os
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.option_parser import Option, Parsed
-from manage.common.tool_error import Failure
 
 _EVERYWHERE = "--output-as --verbose --version --help --quiet"
 _ATTRIBUTES = (

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, FileBackend, LiveBackend
 from manage.common.text_files import piped
-from manage.common.tool_error import Failure
 
 if TYPE_CHECKING:
     from crmsh.invocation import local_node, shadow_copies

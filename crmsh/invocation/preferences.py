@@ -14,8 +14,8 @@ import msgspec
 
 from ipc import exit_codes
 from ipc.files.permissions import confine, make_directory, open_to_others
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 SYSTEM_FILE = "/etc/crm/crm.conf"
 _YES, _NO = ("yes", "true", "on", "1"), ("no", "false", "off", "0")

@@ -20,6 +20,7 @@ from crmsh.invocation.bundle_restrictions import confine
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
 from ipc.files.permissions import private
+from ipc.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from ipc.version import VERSION
 from manage.common.option_parser import (
     FEATURES,
@@ -33,7 +34,6 @@ from manage.common.option_parser import (
     parse,
 )
 from manage.common.text_files import piped
-from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.xml_result import XmlTag, envelope, finish
 
 INTERRUPTED = 130

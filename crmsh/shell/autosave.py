@@ -12,7 +12,7 @@ from crmsh.invocation.preferences import edit_directory
 from crmsh.levels.framework.command_framework import ShellSession
 from ipc.lazy_import import on_demand
 from ipc.system.node_name import local_node_name
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 if TYPE_CHECKING:
     from manage.configuration import saved_changes

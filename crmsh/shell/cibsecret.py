@@ -13,12 +13,12 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
 from manage.actions.secrets import Delivery, Secret, other_nodes, synchronise_all
 from manage.cib_backend import Backend
 from manage.common.option_parser import Option, UsageError
-from manage.common.tool_error import Failure
 from manage.common.xml_result import NOT_IN_XML
 
 TOOL = Tool(

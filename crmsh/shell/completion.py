@@ -11,7 +11,7 @@ from crmsh.levels.framework.command_framework import Command, Completion, Level,
 from crmsh.levels.framework.command_lookup import EVERYWHERE, REPORTS, find
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.language.keywords import USAGES
 from manage.language.word_splitting import Word, split_words
 

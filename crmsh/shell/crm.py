@@ -21,10 +21,10 @@ from crmsh.shell.signal_exit import exit_on_signal
 from ipc.files.atomic_write import read_whole
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure, format_os_error
 from ipc.version import VERSION
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from manage.common.text_files import piped_text, text_of
-from manage.common.tool_error import Failure, format_os_error
 from manage.language.line_continuation import logical_lines
 from manage.language.parser_table_cache import keep_tables_in
 from manage.language.word_splitting import quote

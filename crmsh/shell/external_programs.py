@@ -13,8 +13,8 @@ from contextlib import suppress
 
 from crmsh.shell.signal_exit import deferred_exit
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 EDITOR_END_S = 1.0
 """How long to wait for the editor to exit when the shell is terminated."""

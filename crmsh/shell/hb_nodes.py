@@ -11,8 +11,8 @@ from crmsh.invocation.cib_selection import live_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import known_nodes
-from manage.common.tool_error import Failure
 
 ADD = Tool(
     "hb_addnode",

@@ -15,9 +15,9 @@ from crmsh.levels.framework.json_documents import Names, Value
 from crmsh.levels.framework.stray_arguments import warn_ignored
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import Failure
 from manage.configuration.sections import RESOURCES
 from manage.history.history_session import HistoryBrowser
 from manage.history.log_locations import open_source

@@ -18,10 +18,10 @@ from crmd.incidents.records import Incident
 from crmsh.invocation.json_output import json_text
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import known_nodes
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.history import incidents as account
 from manage.history.log_locations import HistorySource
 from manage.history.time_formats import parse_time, show_time

@@ -15,9 +15,9 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.shell.report_command import make_report
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.history.history_session import HistoryBrowser
 from manage.history.log_locations import LIVE, open_source
 from manage.report.report_options import ReportRequest

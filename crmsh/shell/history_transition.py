@@ -15,8 +15,8 @@ from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure
 from manage.cib_backend import BackendError
-from manage.common.tool_error import Failure
 from manage.history.history_session import AFTER_S, HistoryBrowser
 from manage.history.log_entry import LogEntry
 from manage.history.log_filters import tags_of

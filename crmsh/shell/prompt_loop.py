@@ -15,7 +15,7 @@ from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.shell.autosave import Autosave
 from ipc.access.secret_masking import is_secret
 from ipc.lazy_import import on_demand
-from manage.common.tool_error import Failure, format_os_error
+from ipc.tool_error import Failure, format_os_error
 from manage.language.line_continuation import logical_lines
 from manage.language.word_splitting import split_words
 

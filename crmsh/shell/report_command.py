@@ -24,12 +24,12 @@ from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.actions.run_on_nodes import known_nodes
 from manage.cib_backend import Backend, BackendError
 from manage.common.option_parser import UsageError
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
-from manage.common.tool_error import Failure
 from manage.history.log_files import entries_between, merged
 from manage.history.log_locations import open_source
 from manage.history.time_formats import show_time

@@ -11,8 +11,8 @@ from msgspec import Struct
 from crmsh.levels.framework.command_framework import Level, ShellSession
 from crmsh.levels.framework.command_lookup import FoundCommand, find, split_pipe
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.sections import RESOURCES
 from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES
 from manage.language.word_splitting import UnbalancedQuote, Word, split_words

@@ -14,10 +14,10 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positional_arguments, utilization_name
 from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.nodes import Lifetime
 from manage.common.compatibility import Conflict
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "attrd_updater",

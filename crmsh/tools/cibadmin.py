@@ -22,13 +22,13 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools import legacy_node_state
 from ipc import exit_codes
 from ipc.access.user_groups import groups_of
+from ipc.tool_error import BackendError, Failure
 from manage.acl_view import FORMS, show_access
 from manage.cib_backend import Backend, query_node
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
-from manage.common.tool_error import BackendError, Failure
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(

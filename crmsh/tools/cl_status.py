@@ -20,9 +20,9 @@ from host.corosync.node_list import listed
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from ipc.text.config_file_errors import lines_of
+from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.option_parser import Option
-from manage.common.tool_error import Failure
 
 if TYPE_CHECKING:
     from crmsh.tools import hb_standby_takeover

@@ -10,7 +10,7 @@ from crmd.client import Client, ClientError
 from host.restarting.cluster_facts import gather, member_trials
 from host.restarting.risks import restart_risks
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 
 def main(subject: str) -> int:

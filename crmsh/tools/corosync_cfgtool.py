@@ -12,8 +12,8 @@ from crmsh.tools.corosync_passthrough import exec_real_tool
 from heartbeat.config.reload_diff import describe_reload
 from host.health.link_status import Ring
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 
 TOOL = Tool(
     "corosync-cfgtool",

@@ -14,8 +14,8 @@ from crmsh.tools.corosync_passthrough import exec_real_tool
 from host.health.link_status import votes_needed
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 
 _ONLY_READ = "the cmap keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]

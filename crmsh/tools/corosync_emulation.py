@@ -16,7 +16,7 @@ from crmsh.tools.xpath_queries import elements_at
 from heartbeat.messages import Status
 from host.health.link_status import Ring, rings
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 POLL_S = 0.5
 """The polling interval of tools that watch the cluster."""

@@ -13,8 +13,8 @@ from heartbeat.messages import Status
 from host.health.link_status import votes_needed
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option
-from manage.common.tool_error import Failure
 from manage.status.text_layout import format_timestamp
 
 TOOL = Tool(

@@ -35,13 +35,13 @@ from crmsh.tools.crm_resource_cleanup import check_known, cleaned_up
 from crmsh.tools.xpath_queries import named_node
 from ipc import exit_codes
 from ipc.bundle_mounts import REPLICATION
+from ipc.tool_error import Failure
 from manage.actions.cleanup_targets import known_node
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of
 from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
 from manage.cib_backend import Backend, BackendError, own_name
 from manage.common.option_parser import UsageError
-from manage.common.tool_error import Failure
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.option_listing import options_text, options_xml
 from manage.configuration.property_synonyms import property_names, update_synonyms

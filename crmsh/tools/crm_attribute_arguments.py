@@ -10,10 +10,10 @@ from cib.values.attribute_names import UTILIZATION
 from crmd.client import Client
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import Backend
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
-from manage.common.tool_error import Failure
 
 OPTIONS = (
     Option("name", ("-n", "--name", "--attr-name"), "name of the attribute", REQUIRED, "NAME"),

@@ -15,9 +15,9 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
+from ipc.tool_error import Failure
 from manage.common.compression import unpacked
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 
 _X, _O, _A = "Original XML", "Operation", "Additional options"
 TOOL = Tool(

@@ -17,10 +17,10 @@ from crmsh.invocation.tool_runner import INTERRUPTED, Tool, ToolCall, exit_quick
 from crmsh.invocation.tool_runner import run as run_tool
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError, parse
-from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.status.controller_status import ControllerStatus, query_controller_status
 from manage.status.display_options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from crmsh.invocation.tool_runner import need_own_process
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.durations import seconds
 from manage.common.option_parser import Option, Parsed, UsageError
-from manage.common.tool_error import Failure
 
 USUAL_INTERVAL = "5s"
 _OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once", "external-agent", "external-recipient")

@@ -22,6 +22,7 @@ from crmsh.tools.crm_resource_parameters import delete_value, get_value, print_v
 from crmsh.tools.resource_agent_actions import run_agent_action
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions.constraint_listing import add_listing, listing
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
@@ -32,7 +33,6 @@ from manage.cib_backend import Backend, BackendError
 from manage.common.compatibility import Conflict
 from manage.common.durations import seconds
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.configuration.option_listing import DEVICE_OPTION_LIST, PRIMITIVE_OPTION_LIST, options_text, options_xml
 from manage.configuration.sections import CONTAINERS

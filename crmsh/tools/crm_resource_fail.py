@@ -16,9 +16,9 @@ from crmsh.invocation.tool_runner import ToolCall
 from crmsh.tools.crm_resource_cleanup import check_known
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.option_parser import UsageError
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.resource_location import places_of
 

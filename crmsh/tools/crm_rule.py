@@ -15,8 +15,8 @@ from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
 from crmsh.tools.input_xml import parse_given
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
-from manage.common.tool_error import Failure
 from pengine.local_timezone import process_zone
 
 _M, _D = "Modes", "Data"

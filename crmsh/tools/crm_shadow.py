@@ -19,10 +19,10 @@ from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_path
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, BackendError
 from manage.cib_patch_formatting import patch_lines
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 from manage.common.xml_result import finish
 
 _Q, _C, _A = "Queries", "Commands", "Additional options"

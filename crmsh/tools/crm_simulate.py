@@ -16,10 +16,10 @@ from crmsh.invocation.tool_runner import ToolCall, run
 from crmsh.tools.crm_simulate_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
 from ipc import exit_codes
 from ipc.files.permissions import private
+from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
 from manage.common.compression import packed, read_file
 from manage.common.text_files import piped
-from manage.common.tool_error import Failure
 from manage.simulation.attributes_and_failures import Details
 from manage.simulation.event_injection import inject
 from manage.simulation.input_cib import read_document

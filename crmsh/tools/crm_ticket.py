@@ -8,11 +8,11 @@ from cib.tree.xml import Element, MalformedXml, children, descendants, new_eleme
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.cib_backend import Backend
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
-from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.status.text_layout import format_timestamp
 from manage.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets

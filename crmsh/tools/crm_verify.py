@@ -10,11 +10,11 @@ from cib.values.validation_reports import Report
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, reject_cib_file, run, standard_input
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option
-from manage.common.tool_error import Failure
 from manage.configuration.crm_verify_checks import FAILING_WARNINGS, further_reports
 from manage.configuration.pacemaker_verify_messages import classic_lines
 from manage.configuration.resources_check import check_resources, missing_monitors

@@ -7,9 +7,9 @@ import sys
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 from manage.status.reader import read_status
 
 TOOL = Tool(

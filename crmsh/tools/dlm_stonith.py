@@ -24,8 +24,8 @@ from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.heartbeat_status import ask_heartbeat
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.common.tool_error import Failure
 from manage.status.reader import read_status
 
 TOOL = Tool(

@@ -8,7 +8,7 @@ from contextlib import suppress
 from host.joining import node_service_control
 from host.joining.node_removal import leave_cluster
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 
 def main() -> int:

@@ -10,8 +10,8 @@ import sys
 from host.joining.ca_distribution import fetch
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 
 
 def main() -> int:

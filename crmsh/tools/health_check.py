@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from host.health.findings_for_clients import run_in_background
+from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 
 SECONDS_MAX = 200
 """The process's own time limit, in case the controller, which has a shorter timeout, has died."""

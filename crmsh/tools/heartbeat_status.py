@@ -7,8 +7,8 @@ import msgspec
 from heartbeat.messages import Status, StatusQuery
 from ipc.access.permission_denied_reply import NotPermitted
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
-from manage.common.tool_error import Failure
 
 ASK_S_MAX = 5.0
 

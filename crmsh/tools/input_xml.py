@@ -6,7 +6,7 @@ from cib.errors import CibError
 from cib.tree.xml import Element, parse
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 
 def parse_given(call: ToolCall, data: bytes, source: str, refusal: str) -> Element:

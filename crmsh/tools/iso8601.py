@@ -22,8 +22,8 @@ from cib.values.dates import add_duration, parse_moment
 from cib.values.scalars import ValueFormatError
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option
-from manage.common.tool_error import Failure
 from pengine.local_timezone import process_zone
 
 _C, _M = "Commands", "Output modifiers"

@@ -14,7 +14,7 @@ from host.joining.invitation import Kind
 from host.joining.listener import serve_invitation
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure, format_os_error
+from ipc.tool_error import Failure, format_os_error
 
 
 def main(arguments: list[str]) -> int:

@@ -12,8 +12,8 @@ import msgspec
 
 from crmd.incidents.last_drill_result import decode_drill_result
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend, own_name
-from manage.common.tool_error import Failure
 from manage.drill.forecast_inputs import gather
 from manage.drill.forecast_regressions import NightlyDrill, archived_versions
 

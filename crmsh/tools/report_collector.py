@@ -25,9 +25,9 @@ from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
 from host.corosync import local_corosync, log_reading
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import packed, read_at_most
-from manage.common.tool_error import Failure
 from manage.history.log_entry import TimestampParser
 from manage.history.log_files import lines_of_file, with_rotated
 from manage.history.log_line_splitting import read_lines

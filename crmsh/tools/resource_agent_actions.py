@@ -8,6 +8,7 @@ from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
 from manage.agents.agent_process import LocalAgentResult, run_agent_locally
@@ -15,7 +16,6 @@ from manage.agents.manual_operations import TIMEOUT_MS, UNNAMED, format_operatio
 from manage.cib_backend import Backend
 from manage.common.durations import seconds
 from manage.common.option_parser import UsageError, named_values
-from manage.common.tool_error import Failure
 from manage.language.agent_names import find_agent
 from manage.status.resource_location import places_of
 

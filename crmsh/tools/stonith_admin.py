@@ -19,6 +19,7 @@ from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import COMMON, Tool, ToolCall, run, unexpected_arguments
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.actions.fence_device_queries import query_devices
 from manage.actions.fence_node import request_fencing
@@ -27,7 +28,6 @@ from manage.common.compatibility import Conflict
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
-from manage.common.tool_error import Failure
 from manage.common.xml_result import XmlTag
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.configuration.working_copy import WorkingCopy

@@ -17,8 +17,8 @@ from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 PACEMAKER_SECRETS = Path("/var/lib/pacemaker/lrm/secrets")
 _OURS = "secrets"

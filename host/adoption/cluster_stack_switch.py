@@ -34,8 +34,8 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
 from ipc.text.config_file_errors import render
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 LOG = "engine-change.log"
 _ELECTS_S_MAX = 60.0

@@ -26,7 +26,7 @@ from host.joining.host_facts import addresses_of
 from host.joining.initial_config import authkeys, ha_cf
 from host.joining.messages import Interface
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 FIRST_NODE_OPTION = "pacekeeper-adopts"
 """The Pacemaker cluster option that names the first migrated node, whose copy of the configuration is used."""

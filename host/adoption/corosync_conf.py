@@ -13,7 +13,7 @@ from heartbeat.corosync.quorum_settings import QuorumSettings, read_quorum
 from heartbeat.corosync.timeouts import read_timeouts
 from host.joining.host_facts import addresses_of
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 KEY_FILE_DEFAULT = "/etc/corosync/authkey"
 _MEMBER = re.compile(r"^runtime\.(?:totem\.pg\.mrp\.srp\.)?members\.(\d+)\.ip \(str\) = (.*)", re.MULTILINE)

@@ -38,8 +38,8 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from ipc.text.config_file_errors import render
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 _HARESOURCES = "haresources"
 _FILES = {HA_CF: 0o644, AUTHKEYS: 0o600, _HARESOURCES: 0o644}

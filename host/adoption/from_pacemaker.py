@@ -62,8 +62,8 @@ from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import forget_node_name, local_node_name
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 COROSYNC_CONF = Path("/etc/corosync/corosync.conf")
 ProgressCallback = Callable[[str], None]

@@ -12,7 +12,7 @@ from pathlib import Path
 from heartbeat.systemd_unit import SYSTEMD
 from host.joining.node_service_control import run_program
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from ocf.lib import process_table
 
 UNIT = "heartbeat"

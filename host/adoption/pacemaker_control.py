@@ -15,7 +15,7 @@ from host.adoption import pacemaker_maintenance
 from host.adoption.preflight import Sbd
 from host.joining.node_service_control import run_program
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from stonith.sbd import SETTINGS, read_settings
 
 PROGRAMS = Path("/usr/sbin")

@@ -20,7 +20,7 @@ from host.adoption.corosync_conf import Corosync
 from host.corosync import node_list
 from host.joining.messages import Interface
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _OF_ONE_ENGINE = (*IGNORED_WITH_COROSYNC, "wait_for_all", "engine")
 _ID_MAX = 65535

@@ -21,6 +21,7 @@ from host.adoption.unmigrated_settings import PREFIXES, variable_warning
 from ipc import exit_codes, node_options
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
+from ipc.tool_error import Failure
 from lrmd.classes.agent_class import read_text
 from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
@@ -28,7 +29,6 @@ from lrmd.systemd import drop_in
 from manage.agents.metadata import units
 from manage.agents.systemd_dependencies import UnitDependencies, settings_in
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
 ENVIRONMENTS = tuple(Path(directory, "pacemaker") for directory in SETTINGS_DIRECTORIES)

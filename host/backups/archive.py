@@ -27,9 +27,9 @@ from msgspec import Meta, Struct
 from host.backups.required_files import BOOTH
 from host.joining.messages import Interface
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
-from manage.common.tool_error import Failure
 
 FORMAT = 1
 """The format version. It changes only for incompatible changes, not for new fields that have defaults."""

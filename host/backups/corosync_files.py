@@ -13,7 +13,7 @@ from host.corosync import node_list
 from host.joining.messages import Finding, Machine
 from ipc import exit_codes
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 CONF = PurePosixPath("/etc/corosync/corosync.conf")
 DIRECTORIES = (CONF.with_name("qdevice"), CONF.with_name("uidgid.d"))

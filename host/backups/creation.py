@@ -31,9 +31,9 @@ from ipc.access.secret_files import MARK
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 from manage.tickets import tickets
 from stonith import sbd
 

@@ -22,9 +22,9 @@ from host.joining.messages import Finding
 from host.joining.setup_steps import finish, refuse_findings, refuse_running, roll_back_interrupted_join
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 from manage.cib_backend import BackendError
-from manage.common.tool_error import Failure
 
 
 def back_up(context: ProcedureContext, path: Path, *, is_trial: bool) -> list[str]:

@@ -33,7 +33,7 @@ from host.joining.interface_matching import with_interface_names
 from host.joining.messages import Finding, Interface, Machine
 from ipc import exit_codes
 from ipc.text.config_file_errors import Problem, render
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _MAINTENANCE = "/cib/configuration/crm_config/cluster_property_set/nvpair[@name='maintenance-mode']"
 _OF_ONE_NODE = ("console.pem",)

@@ -20,8 +20,8 @@ from heartbeat.crypto.datagram_auth import DATAGRAM_BYTES_MAX, DatagramOpener, D
 from heartbeat.network.links import LinkError, open_links
 from heartbeat.packets import Heartbeat, Packet
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import msgpack_decoder
-from manage.common.tool_error import Failure
 
 _BEATS = 3
 _CONNECT_S = 3.0

@@ -22,9 +22,9 @@ from heartbeat.file_changes import CorosyncSnapshot, FileChange, KeyBox, PutRing
 from host.corosync import local_corosync, node_list
 from host.corosync.config_change_risks import Risk, RunningCluster, file_risks, reload_risks
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.watchdog_fencing import relied_on
-from manage.common.tool_error import Failure
 
 ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 NAME_PATH = "totem.cluster_name"

@@ -24,6 +24,7 @@ from host.corosync.config_rollout import refuse
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import (
     is_local_node,
     put_file,
@@ -31,7 +32,6 @@ from manage.actions.run_on_nodes import (
     run_everywhere,
 )
 from manage.cib_backend import BackendError, FileBackend
-from manage.common.tool_error import Failure
 
 BACKUP_SUFFIX = ".bak"
 _STEP_S = 60.0

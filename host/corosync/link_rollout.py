@@ -14,7 +14,7 @@ from host.corosync import link_settings, node_list
 from host.corosync.config_rollout import Rollout, refuse
 from host.corosync.link_settings import CorosyncLink
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 CONNECT_S = 30.0
 """How long a new link may take to connect, in addition to two token timeouts."""

@@ -16,7 +16,7 @@ from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 INSTALL = this_family().install("corosync")
 _PLACES = (Path("/usr/sbin"), Path("/usr/bin"))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from host.corosync import local_corosync
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _BYTES_MAX = 4 << 20
 _JOURNAL_LINES_MAX = 30_000

@@ -14,9 +14,9 @@ from urllib.parse import quote
 
 from ipc import exit_codes
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text
 from manage.actions.ssh_logins import Login, SshLogins
-from manage.common.tool_error import Failure
 
 PORT_DEFAULT = 5403
 _UNPRIVILEGED_PORT = 1024

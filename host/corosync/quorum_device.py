@@ -18,8 +18,8 @@ from heartbeat.corosync.config_files import DIRECTORY
 from host.corosync import local_corosync, node_list
 from host.corosync.qnetd_server import PORT_DEFAULT, QnetdServer
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text, is_local_node, put_file
-from manage.common.tool_error import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
 """The NSS database with the cluster's client certificate, which all nodes share."""

@@ -13,7 +13,7 @@ from heartbeat.corosync.library_bindings import CorosyncError
 from host.corosync import local_corosync
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 DEVICE = "corosync-qdevice"
 _DEVICE_UNIT = f"{DEVICE}.service"

@@ -25,10 +25,10 @@ from host.health.upgrade.on_nodes import about_pending_upgrade
 from host.health.upgrade.other_versions import about_other_versions
 from host.joining.host_facts import addresses_of
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.fence_device_checks import last_test
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.drill.forecast_inputs import quorum_evidence, with_readings
 from manage.replication.state_collection import discard_during_switchover
 from manage.status.background_health_results import NO_DC, LiveResults, not_run

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from host.corosync import knet_conversion, local_corosync
+from ipc.tool_error import Failure
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.status.health_finding import RISK, Finding
 
 

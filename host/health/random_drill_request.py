@@ -11,7 +11,7 @@ from heartbeat.config.ha_cf import FILE_BYTES_MAX
 from host.corosync import local_corosync
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.random_drill import fencing_times
 from manage.drill.random_messages import Request

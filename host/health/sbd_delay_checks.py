@@ -13,10 +13,10 @@ from cib.document import Document
 from crmd.client import Client, ClientError
 from host.install.sbd_unit import START_S_DEFAULT, start_timeout_s
 from host.sbd.timing import read_layout
+from ipc.tool_error import Failure
 from manage.actions import sbd_delays
 from manage.actions.sbd import longest_wait
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.status.health_finding import RISK, UNSEEN, Finding
 from stonith.fence_race import race_delay_ms

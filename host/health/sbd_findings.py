@@ -10,6 +10,7 @@ from cib.configuration import cluster_options, fencing_devices, voters
 from cib.document import Document
 from host.health.sbd_delay_checks import about_delays
 from host.sbd import changes, diskless, timing
+from ipc.tool_error import Failure
 from manage.actions import sbd_checks
 from manage.actions.sbd import SbdDaemon, longest_wait
 from manage.actions.sbd_checks import FIX, about_reliability, about_storage_outages, headers_of
@@ -17,7 +18,6 @@ from manage.actions.sbd_inspection import SbdNode, enabled_devices, inspect_memb
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE, check_fencing_watchdogs
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.configuration.fencing_timeline import timeline_of
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding

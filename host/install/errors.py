@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 
 class InstallError(Failure):

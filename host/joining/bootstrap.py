@@ -16,9 +16,9 @@ from host.joining.messages import File, Interface
 from host.joining.new_node_client import roll_back_join
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import edit
 from manage.cib_backend import Backend, BackendError
-from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line

@@ -22,10 +22,10 @@ from crmd.remote_access.remote_node_certificates import member_context
 from crmd.remote_messages import Here, Knock, Trust, Trusted
 from host.joining.ca_distribution import replace_on_all_members
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.remote_node_certificates import create_replacement_ca
 from manage.actions.remote_node_requests import JoinedMachine, NoAnswer, ask_machine, joined_machines
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 
 AGAIN = "all members can still connect to all remote nodes. Fix the following problems and repeat the command"
 AT_ONCE = 32

@@ -25,8 +25,8 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system import node_name
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"

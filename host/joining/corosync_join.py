@@ -23,7 +23,7 @@ from host.joining.messages import File, Finding, Interface, LinkOffer
 from ipc import exit_codes
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 

@@ -15,7 +15,7 @@ from host.joining.listener import listener_pids
 from host.joining.node_service_control import own_command
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 VALID_MIN = 15
 VALID_MIN_OVER_SSH = 5

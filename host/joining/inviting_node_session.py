@@ -23,8 +23,8 @@ from host.joining.messages import (
     TryPaths,
 )
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.cluster_lock import ClusterLock, pause
-from manage.common.tool_error import Failure
 
 NEXT_S = 600.0
 """The timeout between two messages. It is long because the user may have to answer a prompt."""

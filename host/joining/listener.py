@@ -27,9 +27,9 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure, format_os_error
 from manage.actions.cluster_lock import ClusterLock
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure, format_os_error
 
 PORTS = 16
 """The maximum number of open invitations. Each uses its own port."""

@@ -28,12 +28,12 @@ from host.joining.remote_node_admission import remote_names
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from ipc.transport.blocking_client import BlockingConnection
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import add_node, change_attribute, node_element, set_attribute
 from manage.actions.watchdog_devices import recorded_driver
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
 

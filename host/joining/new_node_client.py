@@ -42,10 +42,10 @@ from host.joining.messages import (
 from host.joining.token import JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.actions.watchdog_fencing import WATCHDOG_NEEDS_THREE
 from manage.cib_backend import Backend, BackendError
-from manage.common.tool_error import Failure
 
 _GRACE_S = 30.0
 

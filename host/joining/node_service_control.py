@@ -11,7 +11,7 @@ from host.install import compatibility_units
 from host.install.system_setup import claim_unit
 from ipc import entry_points, exit_codes
 from ipc.module_command import module_command
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 UNIT = "heartbeat"
 _SCRIPT = Path("/etc/init.d/heartbeat")

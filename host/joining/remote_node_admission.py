@@ -27,11 +27,11 @@ from host.joining.managed_services import managed_services
 from host.joining.messages import File, Finding, Machine, Member, RemoteOffer, Welcome
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import set_attribute
 from manage.actions.remote_node_certificates import issue_for
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy

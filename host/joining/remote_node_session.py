@@ -9,7 +9,7 @@ from host.joining.inviting_node_session import NEXT_S
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running
 from host.joining.remote_node_admission import RemoteAdmission
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _Message = TypeVar("_Message")
 

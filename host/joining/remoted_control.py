@@ -21,7 +21,7 @@ from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 SETTINGS = f"{DIRECTORY}/settings"
 """The file with the daemon's environment variables, which its systemd unit also reads."""

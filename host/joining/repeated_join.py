@@ -27,10 +27,10 @@ from host.joining.messages import PROTOCOL, Joined, Knock
 from host.joining.token import JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from ipc.transport.blocking_client import Unreachable
 from manage.cib_backend import LiveBackend
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 
 def remember_token(directories: NodeDirectories, token: JoinToken) -> None:

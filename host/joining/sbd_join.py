@@ -20,9 +20,9 @@ from host.joining import node_service_control
 from host.joining.messages import Finding, SbdOffer, Welcome
 from ipc import exit_codes
 from ipc.system.linux_distribution import this_family
+from ipc.tool_error import Failure
 from manage.actions import sbd, watchdog_devices
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import devices_for
 from stonith.device import is_same_node
 from stonith.sbd import (

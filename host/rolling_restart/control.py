@@ -16,11 +16,11 @@ from host.rolling_restart import checks, maintenance, run_state, service
 from host.rolling_restart.prediction import NodePlan, predict
 from host.rolling_restart.run_state import Event, Run
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions import cluster_lock
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.runner import failure_keys
 from manage.replication.replica_sync_state import Replica, Sync

@@ -16,10 +16,10 @@ from host.health.upgrade.on_nodes import obstacles
 from host.rolling_restart import checks, maintenance, node_jobs, run_state, service
 from host.rolling_restart.run_state import Event, Run, State
 from host.rolling_restart.steps import Act, Job, Observation, decide, next_phase
+from ipc.tool_error import Failure
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import LiveBackend
 from manage.common.durations import human_duration
-from manage.common.tool_error import Failure
 from manage.drill.live import node_control
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.replication_watch import ReplicationWatch

@@ -18,9 +18,9 @@ from crmd.messages import FenceRecord
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from manage.actions.rolling_restart_record import COMMAND, RollingRecord
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 DIRECTORY = "rolling-restart"
 TIMEOUT_S = 1800

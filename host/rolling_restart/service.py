@@ -18,9 +18,9 @@ from host.joining.node_service_control import own_command
 from host.rolling_restart import run_state
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from lrmd.agent_environment import base_environment
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 UNIT = "pacekeeper-rolling-restart.service"
 _PATH = Path("/etc/systemd/system") / UNIT

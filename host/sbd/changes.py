@@ -22,6 +22,7 @@ from heartbeat.messages import Engine
 from host.install import sbd_unit
 from host.sbd import diskless, preconditions, timing
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions import sbd_fence_devices, shared_disks, watchdog_devices
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.edit_configuration import edit, read_copy
@@ -58,7 +59,6 @@ from manage.actions.sbd_checks import storage_outage_risks
 from manage.actions.sbd_fence_devices import is_stopped, sbd_devices
 from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily, temporary_stops
 from manage.cib_backend import BackendError, read_cib
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from stonith.sbd import (
     AGENT,

@@ -16,6 +16,7 @@ from host.install import sbd_unit
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions import sbd, sbd_delays
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.editing_node_files import change_everywhere
@@ -32,7 +33,6 @@ from manage.actions.run_on_nodes import (
     systemctl,
 )
 from manage.actions.sbd_fence_devices import sbd_devices
-from manage.common.tool_error import Failure
 from stonith.sbd import (
     SETTINGS,
     START_DELAY,

@@ -43,9 +43,9 @@ from host.setup import firewall, ssh_join
 from host.setup.machine_state import MachineSetup, SetupResult, machine_setup, report_unchanged
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 from manage.actions.ssh_logins import Login, SshLogins
-from manage.common.tool_error import Failure
 
 
 class NewCluster(Struct, frozen=True, kw_only=True):

@@ -34,6 +34,7 @@ from host.setup.remote_nodes import remove_remote_node
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.edit_configuration import edit, read_copy
@@ -44,7 +45,6 @@ from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.cib_backend import read_cib
 from manage.common.compatibility import Conflict
-from manage.common.tool_error import Failure
 from manage.drill.evacuation import evacuation_risks
 from manage.drill.forecast_inputs import gather
 from manage.status.queries import node_is_online, running_on

@@ -5,10 +5,10 @@ from __future__ import annotations
 from heartbeat.config.corosync_conf import with_value
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import NAME_PATH, Rollout
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import set_property
 from manage.actions.procedure import ProcedureContext, exclusive
 from manage.cib_backend import read_cib
-from manage.common.tool_error import Failure
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
 
 

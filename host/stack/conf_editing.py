@@ -10,6 +10,7 @@ from host.corosync import local_corosync, node_list
 from host.corosync.config_change_risks import Risk, file_risks
 from host.corosync.config_rollout import Rollout, refuse
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
@@ -17,7 +18,6 @@ from manage.actions.procedure import (
 from manage.actions.run_on_nodes import (
     run_everywhere,
 )
-from manage.common.tool_error import Failure
 
 
 def with_node(text: str, name: str, addresses: list[str]) -> str:

@@ -15,6 +15,7 @@ from host.corosync import link_settings, local_corosync, node_list
 from host.corosync.config_change_risks import Risk
 from host.corosync.config_rollout import Rollout, refuse
 from host.corosync.link_rollout import LinkRollout
+from ipc.tool_error import Failure
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.node_addresses import has_address
 from manage.actions.procedure import (
@@ -24,7 +25,6 @@ from manage.actions.procedure import (
     runs_exclusively,
 )
 from manage.cib_backend import BackendError, read_cib
-from manage.common.tool_error import Failure
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
 from manage.status.queries import active_nodes
 

@@ -12,9 +12,9 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import put_file, require_success, run_on
 from manage.actions.ssh_logins import Login, SshLogins
-from manage.common.tool_error import Failure
 
 CONF, KEY = "/etc/booth/booth.conf", "/etc/booth/authkey"
 UNIT = "booth@booth.service"

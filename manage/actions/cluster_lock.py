@@ -31,9 +31,9 @@ from crmd.remote_access.remote_node_certificates import is_remote_machine
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions import rolling_restart_record
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 
 PREFIX = "membership-lock-"
 """The start of a claim's attribute name, which released versions use too. The value is `[ORIGIN@]TIME PURPOSE`."""

@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
+from ipc.tool_error import Failure
 from manage.actions.copy_to_nodes import owner_of
 from manage.actions.run_on_nodes import (
     STEP_S,
@@ -20,7 +21,6 @@ from manage.actions.run_on_nodes import (
     run_on,
     script,
 )
-from manage.common.tool_error import Failure
 from manage.text_diff import differences
 
 _ABSENT = 66

@@ -17,8 +17,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import NodeResult, put_file, run_on, script
-from manage.common.tool_error import Failure
 
 BYTES_MAX = 256 << 20
 """The content is held in memory, which the node's services need."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
-from manage.common.tool_error import Failure
 
 _TIMEOUT_S = 60.0
 

@@ -14,12 +14,12 @@ from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.sbd_checks import about_reliability
 from manage.actions.sbd_inspection import enabled_devices, inspect_members
 from manage.actions.watchdog_fencing import relied_on, watchdog_problems
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.status.background_health_results import expire_report
 from manage.status.health_finding import WRONG

@@ -6,8 +6,8 @@ import re
 
 from heartbeat.ip_addresses import canonical_address
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text, run_on
-from manage.common.tool_error import Failure
 
 _COMMAND_S = 60.0
 

@@ -13,10 +13,10 @@ from functools import wraps
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions import cluster_lock
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")

@@ -8,9 +8,9 @@ from crmd.remote_access.credential_files import CA, CA_KEY
 from crmd.remote_access.remote_node_certificates import DIRECTORY, MACHINE, MEMBER
 from ipc import exit_codes
 from ipc.files.permissions import confine, make_directory
+from ipc.tool_error import Failure
 from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 _ORGANISATION = "Pacekeeper remote nodes"
 _COMMON_NAME_BYTES_MAX = 64

@@ -24,9 +24,9 @@ from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.ssh_policy import ssh_refusal
-from manage.common.tool_error import Failure
 
 CONNECT_S_MAX = 10
 STEP_S = 120.0

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec import Struct, field
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions import watchdog_devices
 from manage.actions.run_on_nodes import (
     NodeResult,
@@ -17,7 +18,6 @@ from manage.actions.run_on_nodes import (
     run_everywhere,
     run_on,
 )
-from manage.common.tool_error import Failure
 from stonith.sbd import SETTINGS, SKIP_START_DELAY, disks_of, read_settings, timeouts_in
 from stonith.timeline import power_timeout_for
 

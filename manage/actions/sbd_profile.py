@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.actions.sbd import DEFAULTS
-from manage.common.tool_error import Failure
 from stonith.sbd import shortest_msgwait
 
 _FILE = "etc/crm/profiles.yml"

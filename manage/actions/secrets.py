@@ -28,9 +28,9 @@ from crmd.secret_sync.store import LocalSecrets
 from ipc import exit_codes
 from ipc.access.secret_files import BYTES_MAX, NoSecret, read_secret, secret_path, secrets_directory
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes, run_on
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 
 _TIMEOUT_S = 30.0
 

@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import run_everywhere, run_on
-from manage.common.tool_error import Failure
 
 TIMEOUT_S = 120.0
 _USERS = '[ ! -b "$1" ] || lsblk --noheadings --raw --output TYPE,NAME,MOUNTPOINT "$1"'

@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable, Sequence
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import NodeResult, require_success
-from manage.common.tool_error import Failure
 
 RunScript = Callable[..., Sequence[NodeResult]]
 """Runs a shell script, followed by its arguments, as root on each machine."""

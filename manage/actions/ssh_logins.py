@@ -16,8 +16,8 @@ from msgspec.structs import replace
 
 from heartbeat.config.ha_cf_values import BadValue, host
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import CONNECT_S_MAX, NodeResult, command_error_text, run_process
-from manage.common.tool_error import Failure
 
 STEP_S = 300.0
 _IDLE_S = 600

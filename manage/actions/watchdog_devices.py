@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import put_file, require_success, run_everywhere, run_on
 from manage.actions.shared_disks import TIMEOUT_S
-from manage.common.tool_error import Failure
 
 DEFAULT = "/dev/watchdog"
 _DRIVER_FILE = Path("/etc/modules-load.d/pacekeeper-watchdog.conf")

@@ -10,8 +10,8 @@ from crmd.messages import NodeFiles
 from crmd.recorded.fencer_adapter import devices_of
 from heartbeat.file_changes import WatchdogNow
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import unreached_nodes
 from manage.status.health_finding import RISK, UNSEEN, Finding
 from stonith.device import is_same_node

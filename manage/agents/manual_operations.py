@@ -10,11 +10,11 @@ import time
 
 from cib.document import Document
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation
 from manage.agents.agent_process import LocalAgentResult
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from pengine.constants import PRIMITIVE
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster

@@ -14,12 +14,12 @@ from msgspec.structs import replace
 
 from cib.tree.xml import Element, MalformedXml, add_element, children, descendants, parse_xml, to_text
 from ipc.agent_classes import RUN
+from ipc.tool_error import Failure
 from lrmd.classes.agent_class import AgentNotFound, Launch
 from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, Operation
 from manage.agents.agent_process import INHERITED, LocalAgentResult, finder, run_agent_locally
 from manage.common.durations import seconds
-from manage.common.tool_error import Failure
 from ocf import PROVIDERS
 
 if TYPE_CHECKING:

@@ -8,10 +8,10 @@ from cib.tree.xml import to_line
 from cib.values.attribute_names import base_name
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX, MIB
+from ipc.tool_error import Failure
 from manage.actions.resource_parameters import resources_named
 from manage.actions.safe_stop import with_parts
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import RESOURCES, configuration_in

@@ -10,6 +10,7 @@ from cib.values.attribute_names import base_name
 from cib.values.scalars import is_false
 from cib.values.validation_reports import Report
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.configuration_switch import (
     reject_unmanaged,
     removals_of,
@@ -24,7 +25,6 @@ from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until
 from manage.apply.impact_limits import reject_interruptions, reject_other_cluster, reject_oversized
 from manage.apply.request import ApplyMessage, ApplyOptions, ApplyReport
 from manage.cib_backend import Backend, read_cib
-from manage.common.tool_error import Failure
 from manage.configuration.apply_plan import declared_differences, plan_apply
 from manage.configuration.commit import Conflict, rebased, touched_names
 from manage.configuration.declared_file import DeclaredFile

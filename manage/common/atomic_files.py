@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from ipc import exit_codes
 from ipc.files.atomic_write import replace_file, rewrite_file
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 
 def write_atomically(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:

@@ -14,7 +14,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.compatibility_variable import VARIABLE, level_environment
 from ipc.text.encodings import as_utf8
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 LEVELS = ("0.1a", "0.1b", "0.1", "1.0")
 """The levels, oldest first. Three releases had the version 0.1.0, and level 0.1 stands for the last one."""

@@ -12,7 +12,7 @@ from typing import IO, cast
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.files.limited_reading import InputTooLarge, read_limited
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 PACKED = (".bz2", ".gz", ".xz")
 """The suffixes of compressed files."""

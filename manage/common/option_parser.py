@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 
 FOLLOWED_RELEASE = "3.0.2"
 VERSION_LINE = f"Pacemaker {FOLLOWED_RELEASE} (Pacekeeper {VERSION})\n"

@@ -8,7 +8,7 @@ from typing import BinaryIO, TextIO
 
 from ipc import exit_codes
 from ipc.files.limited_reading import read_limited
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
 """The UTF-16 byte-order marks."""

@@ -13,7 +13,7 @@ from cib.disk.archived_versions import ArchivedCib, archived
 from cib.tree.xml import Element, MalformedXml, parse_xml
 from cib.values.version import ConfigurationVersion
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.load_files import load_xml
 from manage.configuration.sections import configuration_in

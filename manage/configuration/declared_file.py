@@ -7,9 +7,9 @@ from collections import Counter
 from cib.tree.xml import Element, add_element, children, clone, descendants, shell_of, tag_of
 from ipc import exit_codes
 from ipc.access.secret_masking import MASK
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, text_of
-from manage.common.tool_error import Failure
 from manage.configuration.from_json import configuration_from_json, is_json, lines_of_ids
 from manage.configuration.load_files import LoadedObject, configuration_of, parse_text
 from manage.configuration.load_objects import define_objects

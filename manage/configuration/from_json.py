@@ -19,7 +19,7 @@ from cib.tree.xml import (
     tag_of,
 )
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.json_fields import element_of, fields_of
 from manage.configuration.sections import CONTAINERS, REQUIRED_SECTIONS, object_id, section_for
 from manage.language.object_types.cluster import DEFAULT_SET_IDS

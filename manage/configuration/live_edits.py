@@ -21,9 +21,9 @@ from cib.values.attribute_names import VERSION_ATTRIBUTES
 from crmd.client import ClientError
 from ipc import exit_codes
 from ipc.status_notices import CIB_EDIT
+from ipc.tool_error import Failure
 from manage import controller_connection
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy

@@ -8,9 +8,9 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.secrets_in_lines import masked_message
-from manage.common.tool_error import Failure
 from manage.configuration.load_objects import update_from_xml
 from manage.configuration.masked_secrets import unmask_all
 from manage.configuration.working_copy import WorkingCopy

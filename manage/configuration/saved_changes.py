@@ -19,9 +19,9 @@ from cib.tree.xml import Element, MalformedXml, parse_xml, remove_element, to_li
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.masked_secrets import owner_of
 from manage.configuration.sections import configuration_in

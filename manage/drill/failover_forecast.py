@@ -18,8 +18,8 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.scalars import node_name_key
+from ipc.tool_error import Failure
 from manage.common.suggested_fix import Remedy, advise
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.configuration.fencing_timeline import timeline_of
 from manage.drill import remediation_advice

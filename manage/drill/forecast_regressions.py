@@ -19,8 +19,8 @@ from cib.document import Document
 from cib.values.attribute_names import FAIL_COUNT, FailureName
 from cib.values.version import ConfigurationVersion
 from crmd.incidents.last_drill_result import DrillAnswer, Drilled
+from ipc.tool_error import Failure
 from manage.common.durations import human_duration
-from manage.common.tool_error import Failure
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import LEVELS, Forecaster, Loss, abbreviated_list
 from manage.drill.forecast_inputs import Evidence

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from ipc import entry_points, exit_codes
 from ipc.module_command import module_command
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.random_messages import KINDS, Answer, Finding, Model, Played, Request, Unplayable
 

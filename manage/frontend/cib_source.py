@@ -20,9 +20,9 @@ from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
 from heartbeat.messages import Status
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, FileBackend
 from manage.common.compression import read_file
-from manage.common.tool_error import Failure
 from manage.history.log_locations import HistorySource, NodeLogs, open_source
 from manage.history.scheduler_inputs import saved_input, saved_inputs
 from manage.status.background_health_results import A_FILE

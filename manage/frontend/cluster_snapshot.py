@@ -13,11 +13,11 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.values.validation_reports import Report
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.move_constraints import leftovers
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
-from manage.common.tool_error import Failure
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 from manage.drill.failover_forecast import Forecaster, promotion_risk

@@ -48,8 +48,8 @@ from crmd.messages import (
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.messages import Status
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.transport import unix_sockets
-from manage.common.tool_error import Failure
 from manage.frontend.cib_source import ConnectionStatus, LoadedCib, Outlined
 from manage.frontend.health_assessment import Assessment
 from manage.frontend.page_render_thread import PageThread

@@ -16,8 +16,8 @@ from cib.patches.diff import compare
 from cib.patches.patch import Change, Delete, Patch
 from cib.tree.xml import MAX_BYTES
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.compression import read_at_most
-from manage.common.tool_error import Failure
 from manage.history.log_file_handle import StoredFile
 from manage.status.config_change_summary import change_labels
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from msgspec import Struct
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.compression import PACKED, plain_name
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry
 from manage.history.log_files import entries_between, merged
 from manage.history.log_locations import HistorySource, NodeLogs

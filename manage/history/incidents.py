@@ -20,10 +20,10 @@ from crmd.incidents.records import Incident, Outage, merged
 from crmd.incidents.storage import DIRECTORY, IncidentFiles, NodeIncidents
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.common.durations import human_duration
-from manage.common.tool_error import Failure
 from manage.history.log_locations import INCIDENTS, HistorySource, NodeLogs
 from manage.history.transition_summary import listed
 from pengine.causes.incident_events import Code

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import IO
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.compression import is_packed, open_unpacked
-from manage.common.tool_error import Failure
 from manage.history.log_entry import LogEntry, TimestampParser, read_entry
 from manage.history.log_line_splitting import check_encoding, read_lines, skip_line
 

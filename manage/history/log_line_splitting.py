@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import IO
 
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 LINE_BYTES_MAX = 65_536
 """The size of one read. A longer line may be split into several lines."""

@@ -27,9 +27,9 @@ from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.common.compression import open_unpacked
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
-from manage.common.tool_error import Failure
 from pengine.local_timezone import local_zone, process_zone
 
 LIVE = "live"

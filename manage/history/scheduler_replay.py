@@ -5,7 +5,7 @@ from __future__ import annotations
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.errors import CibError
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.history.scheduler_inputs import SavedInput
 from manage.history.transition_summary import listed
 from manage.simulation.input_cib import read_document

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
-from manage.common.tool_error import Failure
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import kind_with_article

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from ipc.access.secret_masking import masked_text
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _WIDTH = 118
 _PASSWORD = re.compile(r"(?m)^((?:@\S+)?[ \t]*password[ \t]+).*")

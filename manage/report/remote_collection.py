@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.actions.run_on_nodes import ClusterTransportUnavailable, over_ssh, through_cluster
 from manage.common.compression import packed as compress
 from manage.common.compression import unpacked
 from manage.common.durations import human_duration
 from manage.common.ssh_policy import ssh_refusal
-from manage.common.tool_error import Failure
 from manage.history.log_locations import INCIDENTS, INPUTS, VERSIONS, unpack
 from manage.report.agent_traces import IN_REPORT
 from manage.report.report_options import ReportRequest

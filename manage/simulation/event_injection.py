@@ -9,7 +9,7 @@ from cib.values.scalars import node_name_key
 from cib.values.ticket_leases import LEASE
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.simulation.injected_events import (
     ACTIVATING,
     FAILING,

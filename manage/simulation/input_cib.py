@@ -11,7 +11,7 @@ from cib.tree.source_positions import located
 from cib.tree.xml import Element, add_element, parse_cib
 from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 _SHOWN_MAX = 20
 """The maximum number of validation errors to show."""

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from cib.values.scalars import format_score
 from ipc import exit_codes
 from ipc.status_notices import Notices, claim_notices
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
-from manage.common.tool_error import Failure
 from manage.simulation.explanation_messages import TASKS, cause, contribution, describe_action_reason, relation, remedy
 from pengine.explain.explanation_types import (
     FAILURE_KINDS,

@@ -7,8 +7,8 @@ import os
 import time
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.compression import read_file
-from manage.common.tool_error import Failure
 from manage.simulation.input_cib import read_document
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone

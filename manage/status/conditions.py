@@ -15,8 +15,8 @@ from cib.document import Document
 from cib.values.attribute_names import LEFT_RUNNING, base_name
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.status.service_status import run_scheduler
 from pengine.constants import BUNDLE, CLONE, GROUP, IN_GRAPH, PRIMITIVE, PROMOTED, STOPPED
 from pengine.local_timezone import process_zone

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage import controller_connection
 from manage.actions.secret_parameters import store_secret
 from manage.actions.secrets import Secret
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.wizards.arguments import FilledWizard
 
 

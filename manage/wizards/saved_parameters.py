@@ -9,9 +9,9 @@ from pathlib import Path
 
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import configuration_in
 from manage.configuration.undeclared_values import keep_cluster_state

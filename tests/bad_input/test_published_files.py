@@ -15,8 +15,8 @@ from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.authkeys_editing import with_active_key
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Bcast
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.history.log_locations import open_source
 from manage.language.parse import parse_line
 from manage.language.typo_warnings import warnings_for_object

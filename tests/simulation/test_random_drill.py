@@ -19,10 +19,10 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.files.node_directories import CONFIG_VARIABLE
+from ipc.tool_error import Failure
 from lab.drill.__main__ import answers
 from lab.drill.dependencies import infer_dependencies
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.drill import random_drill, random_drill_output
 from manage.drill.random_drill import Tally

@@ -13,11 +13,11 @@ from crmsh.levels.framework.json_documents import Text
 from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
 from ipc.files.limited_reading import read_limited
+from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, piped, text_of
-from manage.common.tool_error import Failure
 from manage.configuration.declared_file import DeclaredFile
 from manage.configuration.from_json import is_json
 from manage.configuration.load_files import (

@@ -10,7 +10,7 @@ from crmsh.levels.configuration.configure_commit import changed_names, commit_im
 from crmsh.levels.framework.command_framework import CommandError, Completion, ShellSession
 from crmsh.levels.framework.confirmations import is_attended
 from crmsh.shell.autosave import store_of
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.commit import short_list
 from manage.configuration.saved_changes import SavedChanges
 

@@ -8,6 +8,7 @@ from crmsh.levels.framework.dispatch import check_skill_level
 from host.health.sbd_findings import ADVISORY, sbd_subset, watchdog_subset
 from host.sbd import repair, timing
 from host.sbd.changes import cluster_nodes
+from ipc.tool_error import Failure
 from manage.actions import sbd_checks
 from manage.actions.edit_configuration import read_copy
 from manage.actions.sbd import (
@@ -17,7 +18,6 @@ from manage.actions.sbd import (
     query_sbd_daemons,
 )
 from manage.actions.sbd_inspection import read_disks
-from manage.common.tool_error import Failure
 from manage.configuration.properties import mixed_naming_notices
 from manage.status.health_finding import WRONG, Finding
 

@@ -20,8 +20,8 @@ from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.lazy_import import on_demand
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, read_cib
-from manage.common.tool_error import Failure
 from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:

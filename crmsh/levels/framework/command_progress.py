@@ -11,11 +11,11 @@ from cib.errors import CibError
 from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 from manage.actions import wait_idle
 from manage.actions.resource_restart import Recovered, RestartProgress
 from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, plans_of
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.effects.verdict import Verdict
 from manage.effects.watching import ChangeWatch
 

@@ -23,9 +23,9 @@ from crmsh.levels.framework.dry_run import has_side_effects, refuse_in_trial, ru
 from crmsh.levels.framework.stray_arguments import check_ignored, warn_ignored
 from crmsh.levels.root import LEVEL as ROOT
 from ipc.lazy_import import on_demand
+from ipc.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.common.ssh_policy import ssh_policy
-from manage.common.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.language.keywords import OBJECT_WORDS
 from manage.language.paste_errors import line_start_hint
 from manage.language.word_splitting import UnbalancedQuote, Word, split_words

@@ -8,9 +8,9 @@ from pathlib import Path
 
 from crmsh.levels.framework.command_framework import ShellSession
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 
 
 def cache_directory() -> Path:

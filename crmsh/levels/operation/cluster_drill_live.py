@@ -20,8 +20,8 @@ from crmsh.levels.framework.confirmations import FORCE, can_prompt, require_live
 from host.health.failover.planned import current_failover
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.drill.live import admission, report, runner
 from manage.drill.live.report import Plan
 

@@ -15,7 +15,7 @@ from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from host.health.random_drill_request import build_request
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.drill import random_drill_output
 from manage.drill.forecast_inputs import Evidence, gather
 from manage.drill.random_drill import SEEDS, Tally, run_simulator

@@ -15,8 +15,8 @@ from host.health.service_files.copying import CopyPlan, copy_files, plan_copy
 from host.health.service_files.differences import Change, Difference, summarised
 from host.health.service_files.items import Examined, Item, Kind
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from lrmd.execution_outcome import printable
-from manage.common.tool_error import Failure
 from manage.drill.forecast_output import columns
 from manage.status.background_health_results import expire_report
 

@@ -18,6 +18,7 @@ from crmsh.levels.framework.shared_syntax import SECRET_USAGE
 from crmsh.levels.setup.remote_administration import ask_secret
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.actions.secret_parameters import (
     StoredSecret,
@@ -29,7 +30,6 @@ from manage.actions.secret_parameters import (
     store_secret,
 )
 from manage.actions.secrets import Delivery, Secret, other_nodes
-from manage.common.tool_error import Failure
 
 
 class SecretResult(Struct, frozen=True):

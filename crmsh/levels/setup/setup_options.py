@@ -14,9 +14,9 @@ from heartbeat.config.ha_cf_values import BadValue, node_name
 from host.setup.machine_state import node_name_for_setup
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name
+from ipc.tool_error import format_os_error
 from manage.actions.ssh_logins import SshLogins, ssh_logins
 from manage.common.option_parser import REQUIRED, Option, Parsed
-from manage.common.tool_error import format_os_error
 
 Value = TypeVar("Value")
 QUIET = ("-q", "--quiet")

@@ -35,9 +35,9 @@ from host.corosync import local_corosync, log_reading, node_list
 from host.health.link_status import Ring
 from host.stack import conf_editing, qdevice_setup
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import command_error_text, is_local_node
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.text_diff import differences
 
 _SECTIONS = ("totem", "logging", "quorum", "nodelist", "system", "resources", "nozzle", "uidgid")

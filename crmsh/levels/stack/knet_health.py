@@ -15,7 +15,7 @@ from host.backups.creation import stored_document
 from host.corosync import knet_rollout, link_settings, local_corosync, node_list
 from host.health.corosync_transport import about_transports, local_transport
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.sles16_agents import unsupported_agents
 
 _FIX = ("--fix", "-f")

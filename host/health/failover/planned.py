@@ -13,8 +13,8 @@ from host.health.failover.node_facts import Scope
 from host.health.failover.readiness import Observed, assess_failover
 from host.health.node_inspection import inspect_for_failover, inspectable_nodes
 from host.health.service_files.collection import examine_nodes
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.prediction import PredictedEffects
 from manage.status.background_health_results import read_report

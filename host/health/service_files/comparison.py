@@ -15,13 +15,13 @@ from host.health.service_files.collection import examine_nodes
 from host.health.service_files.differences import Difference, compare
 from host.health.service_files.items import Examined, Item
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from lrmd.execution_outcome import printable
 from manage.actions.edit_configuration import read_copy
 from manage.actions.resource_parameters import find_resource
 from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import Backend, own_name
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.status.conditions import cluster_of
 from pengine.constants import ABSENT
 from pengine.scheduler import apply_constraints

@@ -15,8 +15,8 @@ from host.health.service_files.items import Item
 from host.health.service_files.path_rules import is_excluded
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import STDIN_BYTES_MAX, STEP_S, command_error_text, run_on, script
-from manage.common.tool_error import Failure
 from ocf.lib.mounts import is_within
 
 _LISTED = "--null --no-recursion --verbatim-files-from"

@@ -17,10 +17,10 @@ from crmd.request_origin import one_line
 from host.install.installed_paths import OWN_NAME, package_home
 from ipc import exit_codes
 from ipc.files.node_directories import RUN_VARIABLE, NodeDirectories
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.actions.run_on_nodes import NodeResult, command_error_text, run_on, script
 from manage.common.suggested_fix import advise
-from manage.common.tool_error import Failure
 from manage.status.health_check_results import by_severity
 from manage.status.health_finding import RISK, UNSEEN, WRONG, Finding
 

@@ -23,12 +23,12 @@ from crmd.running_drill_record import DrillMark, Kind
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.tool_error import Failure
 from ipc.version import NAME, VERSION
 from manage.actions import cluster_lock
 from manage.actions.fence_device_checks import FencingTest, check_all_devices
 from manage.cib_backend import Backend, LiveBackend
 from manage.common.atomic_files import write_atomically
-from manage.common.tool_error import Failure
 from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live import node_control
 from manage.drill.live.client_probes import ProbeRunner, plan_probes, verify_probes

@@ -13,10 +13,10 @@ from msgspec.structs import replace
 
 from cib.requests import Write
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.undo import revert_change
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.frontend.actions.audit_log import AuditLogger, Requester, end_record, start_record
 from manage.frontend.actions.catalogue import kind_of
 from manage.frontend.actions.confirmation import Confirmation, Signer, Version

@@ -5,9 +5,9 @@ from __future__ import annotations
 import shlex
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
-from manage.common.tool_error import Failure
 from manage.frontend.actions import acl_actions, cluster_actions, node_actions, resource_actions
 from manage.frontend.actions.definitions import ActionDefinition as ActionDefinition  # re-exported
 from manage.frontend.actions.definitions import Order as Order

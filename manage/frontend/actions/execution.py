@@ -11,11 +11,11 @@ from cib.requests import Request
 from cib.tree.xml import parse_xml
 from crmd.client import Client, ClientError
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.resource_move import MoveUndone
 from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
-from manage.common.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.goals import Goal, Wanted

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.available_memory import memory_left
-from manage.common.tool_error import Failure
 
 ACTION_MAX = 30
 """The additional memory for an action or its preview, as a multiple of the CIB's size. Source: bench.console_memory."""

@@ -11,7 +11,7 @@ from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from cib.values.attribute_names import base_name
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.running_resource_removal import not_configured, predict_removal
 from manage.configuration.sections import primitives

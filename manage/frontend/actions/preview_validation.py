@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from cib.errors import AccessDeniedError, InvalidRequestError, NoQuorumError, NotKeptError, SchemaError
 from cib.requests import Write
 from crmd.client import ClientError
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
-from manage.common.tool_error import Failure
 from manage.frontend.actions.action_queue import DryRunResult, Shown
 
 _VERDICTS = {each.rc for each in (AccessDeniedError, InvalidRequestError, NoQuorumError, NotKeptError, SchemaError)}

@@ -10,8 +10,8 @@ from cib.values.attribute_names import FAIL_COUNT
 from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
 from ipc.access.secret_masking import shown
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.fencing_check import fencing_device_sets
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, choices, for_node

@@ -8,8 +8,8 @@ from cib.tree.xml import Element, parent_of
 from cib.values.attribute_names import base_name
 from cib.values.scalars import format_score
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.tool_error import Failure
 from manage.configuration.resource_references import constraints_of, refers_to
 from manage.configuration.sections import RESOURCES
 from manage.configuration.show import text_of

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from cib.values.scalars import format_score
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.move_destinations import promoted_nodes
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice as Button

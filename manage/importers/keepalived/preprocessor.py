@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ipc.size_limits import IMPORT_BYTES_MAX
+from ipc.tool_error import Failure
 from manage.common.compression import read_file
-from manage.common.tool_error import Failure
 from manage.importers.proposal import NotImported, Place, PreviewNote, Source, Verdict
 
 HOME = "/etc/keepalived"

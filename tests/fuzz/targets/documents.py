@@ -12,7 +12,7 @@ def cib(data, scratch):
     from cib.document import Document
     from cib.errors import CibError
     from cib.schema import validate
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
     from manage.configuration.show import text_of
     from manage.configuration.verify import verify
     from manage.configuration.working_copy import WorkingCopy
@@ -101,7 +101,7 @@ def marks(data, scratch):
     from console.what_if import injected_events
     from crmd.recorded import legacy_records
     from crmd.recorded.transition_actions import TransitionKey
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
 
     said = text(data)
     for kind in (legacy_records, other_manager_attribute):

@@ -195,8 +195,8 @@ def joining(data, scratch):
     from host.joining.config_file_transfer import JoinFiles
     from host.joining.invitation import Invitation
     from ipc.files.node_directories import NodeDirectories
+    from ipc.tool_error import Failure
     from ipc.transport.framing import encode_frame
-    from manage.common.tool_error import Failure
 
     class Secured(socket.socket):
         def getpeername(self):
@@ -303,8 +303,8 @@ def console(data, scratch):
     """`METHOD ADDRESS`, headers, an empty line and a body, from somebody who is logged in. None is a fault of ours."""
     from urllib.parse import unquote
 
+    from ipc.tool_error import Failure
     from manage.common.crm_syntax_errors import LanguageError
-    from manage.common.tool_error import Failure
     from tests.unit.console.clusters import SICK
 
     head, _, body = data.partition(b"\n\n")

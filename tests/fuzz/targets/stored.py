@@ -92,7 +92,7 @@ def _backups():
 def backup(data, scratch):
     """As the file itself, packed, and as the list of contents in one."""
     from host.backups import archive
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
 
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as file:
@@ -124,8 +124,8 @@ def _reports():
 @target(made=_reports)
 def report(data, scratch):
     """As a packed report for `crm history`, and as a compressed file."""
+    from ipc.tool_error import Failure
     from manage.common.compression import unpacked
-    from manage.common.tool_error import Failure
     from manage.history.log_locations import open_source
 
     (path := fresh(scratch) / "report").write_bytes(data)
@@ -152,7 +152,7 @@ def saved_edits():
 def saved_changes(data, scratch):
     """The uncommitted changes of a lost shell session."""
     from cib.tree.xml import parse_xml
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
     from manage.configuration.saved_changes import ChangeStore
 
     (scratch / "a.json").write_bytes(data)

@@ -89,7 +89,7 @@ def corosync_conf(data, scratch):
     from host.adoption.corosync_conf import read_corosync_conf
     from host.backups import corosync_files
     from host.corosync import node_list
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
     from manage.report.secret_masking import Masking
 
     said = conf.decoded(data)
@@ -112,7 +112,7 @@ def corosync_conf(data, scratch):
 
 
 def _imported(data, scratch):
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
     from manage.configuration.working_copy import WorkingCopy
     from manage.importers.format_detection import propose
     from manage.importers.proposal import Source
@@ -146,8 +146,8 @@ def cman(data, scratch):
 @target()
 def language(data, scratch):
     """What is taken in is shown as lines that can be taken in again."""
+    from ipc.tool_error import Failure, is_invalid_character_error
     from manage.common.crm_syntax_errors import LanguageError
-    from manage.common.tool_error import Failure, is_invalid_character_error
     from manage.configuration.load_files import parse_text
     from manage.configuration.load_objects import load_objects
     from manage.configuration.show import text_of
@@ -246,7 +246,7 @@ def _wizards():
 @target(made=_wizards)
 def wizard(data, scratch):
     """Its name, and a line for each value."""
-    from manage.common.tool_error import Failure
+    from ipc.tool_error import Failure
     from manage.configuration.load_files import parse_text
     from manage.wizards import arguments, definition
 

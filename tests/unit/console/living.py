@@ -60,8 +60,8 @@ from crmd.wire import decode_request, encode
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
+from ipc.tool_error import Failure
 from ipc.transport import unix_sockets
-from manage.common.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.status.background_health_results import encode_failover
 from manage.status.health_finding import WELL, Finding

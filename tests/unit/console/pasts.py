@@ -27,8 +27,8 @@ from console.web.server import configuration
 from host.health import assessment
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, FileBackend
-from manage.common.tool_error import Failure
 from manage.frontend.cib_source import ConnectionStatus, FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread

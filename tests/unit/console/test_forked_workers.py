@@ -11,7 +11,7 @@ import pytest
 
 from console import forked_worker
 from console.forked_worker import ForkedWorker
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 
 

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.job_records import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
 

@@ -19,8 +19,8 @@ from console.web.request_context import RequestContext
 from console.web.server import configuration
 from crmd.remote_access.credential_files import SESSIONS
 from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.certificates import issue_for_browsers, make_ca
-from manage.common.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 

@@ -7,7 +7,7 @@ import pytest
 
 from crmd.messages import TryWrites
 from host.health import assessment
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.frontend.actions.action_queue import ActionQueue
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.preview_validation import NOT_CHECKED, checked

@@ -15,7 +15,7 @@ from console.privileged.messages import LoggedIn
 from console.privileged.root_only_file_access import NoSuchFile, RootFiles
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import House, house, user_line
 

@@ -14,7 +14,7 @@ from heartbeat.config.ha_cf import parse_ha_cf
 from host.adoption import from_heartbeat, heartbeat_control
 from host.adoption.from_heartbeat import HeartbeatCluster, first_cib, migration_objections
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.verify import verify_cib
 
 HERE = os.uname().nodename

@@ -16,7 +16,7 @@ from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.from_pacemaker import configuration_for_pacemaker
 from host.adoption.pacemaker_control import read_sbd
 from host.adoption.preflight import Sbd, objections
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.configuration.verify import verify, verify_cib
 from tests.unit.crmsh.cluster.test_adopting import CONF, DB, LINKS, theirs
 

@@ -17,9 +17,9 @@ from host.rolling_restart import checks, control, node_jobs, run_state
 from host.rolling_restart.coordinator import Coordinator
 from host.rolling_restart.run_state import Run
 from host.rolling_restart.steps import Act, Job, Observation, decide
+from ipc.tool_error import Failure
 from manage.actions import rolling_restart_record as record
 from manage.actions.move_constraints import clear, leftovers
-from manage.common.tool_error import Failure
 from manage.configuration.working_copy import WorkingCopy
 from manage.replication.postgresql import PostgresState
 from manage.status.health_finding import RISK, Finding

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from ipc.files import atomic_write
+from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
 from manage.common.atomic_files import rewrite, write_atomically
-from manage.common.tool_error import Failure
 
 
 def test_new_file_gets_the_given_mode_and_existing_file_keeps_its_mode(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.history.log_file_handle import stored_file_at
 from manage.history.log_files import entries_between
 from manage.history.newest_log_entries import last_written, read_window

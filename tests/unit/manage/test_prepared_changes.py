@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
+from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import Failure
 from manage.configuration.commit import commit
 from manage.configuration.shadow_commit import commit_shadow, plan_replacement
 from manage.configuration.working_copy import WorkingCopy

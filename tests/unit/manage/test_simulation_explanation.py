@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.simulation.placement_explanation import explain
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster

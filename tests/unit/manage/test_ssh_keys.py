@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
+from ipc.tool_error import Failure
 from manage.actions import ssh_keys
 from manage.actions.run_on_nodes import NodeResult, run_process
-from manage.common.tool_error import Failure
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")]
 

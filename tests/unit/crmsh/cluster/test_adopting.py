@@ -28,9 +28,9 @@ from host.joining.config_file_transfer import FROM_PACEMAKER
 from host.joining.messages import File, Interface
 from ipc.access.secret_files import read_secret
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from lrmd.systemd import drop_in
 from manage.cib_backend import BackendError
-from manage.common.tool_error import Failure
 from manage.configuration.verify import verify_cib
 from manage.tickets import change, tickets
 from tests.pacemaker import PEER, needs_peer

@@ -30,8 +30,8 @@ from host.joining import new_node_client, node_service_control
 from host.joining.config_file_transfer import JoinFiles
 from host.joining.messages import Interface, Machine
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.cib_backend import BackendError, FileBackend
-from manage.common.tool_error import Failure
 from manage.configuration.predicted_actions import plan_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers import apply

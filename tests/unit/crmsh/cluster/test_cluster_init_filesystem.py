@@ -13,9 +13,9 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.setup import cluster_init_filesystem as filesystem
 from crmsh.levels.setup.cluster_init_options import parse_arguments
 from host.stack import cluster_filesystem
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import NodeResult
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import Failure
 
 
 @pytest.mark.parametrize("state", ["is-enabled lvmlockd", "is-active lvmlockd", "is-enabled lvmlocks"])

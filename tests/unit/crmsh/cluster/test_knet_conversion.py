@@ -11,8 +11,8 @@ from crmsh.levels.root import LEVEL
 from crmsh.levels.stack import knet_health
 from heartbeat.config.corosync_conf import parse
 from heartbeat.corosync import config_files
+from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run

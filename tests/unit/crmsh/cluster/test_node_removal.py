@@ -10,7 +10,7 @@ import pytest
 from host.joining import node_removal as local_removal
 from host.setup import removal
 from ipc import exit_codes
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

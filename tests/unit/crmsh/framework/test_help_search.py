@@ -13,8 +13,8 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.help import help_for, named_page, search_entries, show_help
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
+from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import Failure
 
 UPGRADE = """\
 # Upgrading

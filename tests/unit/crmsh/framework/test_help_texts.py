@@ -17,7 +17,7 @@ from crmsh.levels.framework.command_lookup import find
 from crmsh.levels.framework.help import command_description, command_help, levels_below, named_page, object_help
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.language.keywords import USAGES
 from manage.language.parse import parse_line
 from manage.language.word_splitting import quote

@@ -20,8 +20,8 @@ from crmsh.levels.root import LEVEL
 from host.commands import COMMANDS
 from ipc.files.limited_reading import InputTooLarge, read_limited
 from ipc.size_limits import DOCUMENT_VARIABLE, MIB
+from ipc.tool_error import Failure
 from manage.common.compression import packed, read_file
-from manage.common.tool_error import Failure
 from manage.history import log_locations
 
 READ_A_FILE = (

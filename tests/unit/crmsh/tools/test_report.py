@@ -19,7 +19,7 @@ from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_d
 from crmsh.shell.report_arguments import read_request
 from host.corosync import log_reading
 from ipc.log.record import Note
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from manage.history.log_entry import LogEntry
 from manage.history.log_locations import unpack
 from manage.history.scheduler_inputs import saved_input

@@ -27,8 +27,8 @@ from crmsh.tools import (
     iso8601,
     stonith_admin,
 )
+from ipc.tool_error import Failure
 from manage.common.option_parser import NONE, REQUIRED, VERSION_LINE, Option, UsageError
-from manage.common.tool_error import Failure
 from tests.unit.crmsh.samples import TWO_NODES
 
 Captured = pytest.CaptureFixture[str]

@@ -8,9 +8,9 @@ from heartbeat.file_changes import WatchdogNow
 from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
 from host.corosync.quorum_device import Device, with_device
+from ipc.tool_error import Failure
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing, watchdog_problems
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 from tests.simulation.scripted_ring import cib
 from tests.unit.crmsh.cluster.test_corosync_level import crm
 from tests.unit.host.corosync.test_rollout import Members, added

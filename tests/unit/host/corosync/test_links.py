@@ -9,7 +9,7 @@ from host.corosync import link_rollout, local_corosync
 from host.corosync.config_rollout import Rollout
 from host.corosync.link_rollout import LinkRollout
 from host.corosync.link_settings import read_links, updated
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from tests.unit.host.corosync.test_rollout import Members
 
 NEW = {"n1": "10.1.0.1", "n2": "10.1.0.2"}

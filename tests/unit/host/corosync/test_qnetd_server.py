@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from host.corosync import qnetd_server
+from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import run_process
 from manage.actions.ssh_logins import Login
-from manage.common.tool_error import Failure
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from heartbeat.file_changes import CorosyncSnapshot, LinkNow, NodeSnapshot, Relo
 from host.corosync import local_corosync, node_list
 from host.corosync.config_rollout import Rollout
 from host.health.node_consistency import compare
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from tests.simulation.scripted_ring import cib
 
 

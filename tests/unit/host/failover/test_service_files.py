@@ -12,7 +12,7 @@ from host.health.service_files.differences import compare, file_with_fixed_addre
 from host.health.service_files.examination import Examiner
 from host.health.service_files.items import Examined, Item, Question, State
 from host.health.service_files.listing import FileList
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 NAMES, ADDRESSES = ["n1", "n2"], ["10.0.0.1", "10.0.0.2"]
 

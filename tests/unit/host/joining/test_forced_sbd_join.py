@@ -6,8 +6,8 @@ import pytest
 
 from host.joining import sbd_join
 from host.joining.messages import SbdOffer
+from ipc.tool_error import Failure
 from manage.actions import sbd
-from manage.common.tool_error import Failure
 
 
 def force_join(monkeypatch, uuid, *, has_unit):

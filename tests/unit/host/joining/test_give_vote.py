@@ -7,8 +7,8 @@ import pytest
 from cib.configuration import nodes
 from cib.errors import InvalidRequestError, NotKeptError
 from host.joining import member_admission
+from ipc.tool_error import BackendError
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import BackendError
 from tests.unit.crmd.stack import STACK, cib
 
 

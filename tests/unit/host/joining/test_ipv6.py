@@ -13,7 +13,7 @@ from host.joining.interface_matching import interface_for, networks, offers, wit
 from host.joining.join_checks import about_resolving
 from host.joining.messages import Interface, LinkOffer, Machine
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from tests.unit.host.joining.test_first_files import read
 
 IPV4, GLOBAL = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth0", "fd00::1", 64, 1500)

@@ -8,7 +8,7 @@ from host.joining import new_node_client
 from host.joining.join_checks import about_pending_edits
 from host.joining.member_admission import MemberAdmission
 from host.joining.messages import Welcome
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 from tests.unit.heartbeat.test_cluster_wide_settings import member
 from tests.unit.heartbeat.test_reload_guard import OLD, REPLACED, with_keys, write_files
 from tests.unit.host.joining.test_join_session import NEW

@@ -22,7 +22,7 @@ from host.joining.messages import (
     TryPaths,
     Welcome,
 )
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 NEW = Machine("n2", "1", 0, ())
 LINK = LinkOffer("ucast", "eth0", "10.0.0.1", 24, 1500, 694, 694)

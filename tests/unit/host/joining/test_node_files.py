@@ -14,7 +14,7 @@ from heartbeat.events import DurableState
 from host.joining.config_file_transfer import JoinFiles, shared_files
 from host.joining.messages import File
 from ipc.files.node_directories import NodeDirectories
-from manage.common.tool_error import Failure
+from ipc.tool_error import Failure
 
 FILES = [
     File("config", "authkeys", b"new", 0o600),

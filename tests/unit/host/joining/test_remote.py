@@ -25,10 +25,10 @@ from host.joining.messages import Admitted, Joined, LetIn, Machine, Running, Wel
 from host.joining.remote_node_admission import RemoteAdmission
 from host.joining.remote_node_session import RemoteJoinSession
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.actions.remote_node_certificates import issue_for, provide_authority
 from manage.certificates import fingerprint
 from manage.cib_backend import FileBackend
-from manage.common.tool_error import Failure
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 from tests.unit.host.joining.test_join_session import Stranger

@@ -19,8 +19,8 @@ from host.joining.token import JoinToken
 from host.setup import creation
 from host.setup.machine_state import machine_setup
 from ipc.files.node_directories import NodeDirectories
+from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 
 KEY = "0123456789abcdef" * 4
 NODES = ["n1=10.0.0.1,fd00::1", "n2=10.0.0.2,fd00::2"]

@@ -2,9 +2,9 @@
 
 import pytest
 
+from ipc.tool_error import Failure
 from manage.actions.procedure import require_approval, settle
 from manage.actions.run_on_nodes import systemctl
-from manage.common.tool_error import Failure
 from tests.unit.fake_nodes import FakeNodes
 
 

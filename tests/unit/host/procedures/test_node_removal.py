@@ -5,9 +5,9 @@ import pytest
 from cib.configuration import voters
 from heartbeat.file_changes import ReloadResult, RemoveNode
 from host.setup.leave import evacuate_node
+from ipc.tool_error import Failure
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import LiveBackend
-from manage.common.tool_error import Failure
 from manage.status.service_status import read_status_with_services
 from tests.unit.fake_nodes import FakeNodes, Killed
 
