@@ -1,1 +1,1 @@
-"""Operating system services: reboot, process priority, ICMP echo and distribution detection."""
+"""Operating system services: running programs, polling, reboot, process priority, ICMP echo and distributions."""
