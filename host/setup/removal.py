@@ -44,7 +44,6 @@ from manage.actions.procedure import ProcedureContext, ProcedureError, require_a
 from manage.actions.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.cib_backend import read_cib
-from manage.common.compatibility import Conflict
 from manage.drill.evacuation import evacuation_risks
 from manage.drill.forecast_inputs import gather
 from manage.status.queries import node_is_online, running_on
@@ -73,7 +72,7 @@ def remove_nodes(
     names = _as_configured(context, names)
     if is_off:
         _check_powered_off(context, names)
-    if context.force and names == [local_node_name()] and not if_needed and not Conflict.LOCAL_NODE.is_old():
+    if context.force and names == [local_node_name()] and not if_needed:
         require_change_allowed()
         _remove_local(context, names[0])
         return SetupResult("changed")
@@ -85,8 +84,7 @@ def remove_nodes(
     require_change_allowed()
     remotes = [name for name in names if name in remote_names(context.backend.parsed())]
     members = [name for name in names if name not in (*remotes, *unfinished)]
-    may_move = if_needed or not Conflict.BUSY_NODE.is_old()
-    _check(context, members, is_off=is_off, may_move=may_move)
+    _check(context, members, is_off=is_off)
     question = f"Stop {', '.join(names)} and remove {'it' if len(names) == 1 else 'them'} from the cluster permanently?"
     if not context.dry_run:
         require_approval(context, question, "nothing was removed")
@@ -102,7 +100,7 @@ def remove_nodes(
         if is_off:
             _check_powered_off(context, [name])
         elif not context.force:  # The prompt or an earlier removal may have taken a long time.
-            _check_evacuation(context, [name], may_move=may_move)
+            _check_evacuation(context, [name])
         _remove(context, name, is_off=is_off)
     return SetupResult("changed")
 
@@ -185,7 +183,7 @@ def _check_powered_off(context: ProcedureContext, names: list[str]) -> None:
             )
 
 
-def _check(context: ProcedureContext, names: list[str], *, is_off: bool, may_move: bool) -> None:
+def _check(context: ProcedureContext, names: list[str], *, is_off: bool) -> None:
     """Check that nodes can be removed, before changing anything.
 
     Reject unknown nodes, the local node, the last node and nodes whose resources cannot move.
@@ -205,17 +203,17 @@ def _check(context: ProcedureContext, names: list[str], *, is_off: bool, may_mov
     for name in names:
         if not _is_running(context, name):
             check_node_is_down(context.backend, name)
-    _check_evacuation(context, names, may_move=may_move)
+    _check_evacuation(context, names)
 
 
-def _check_evacuation(context: ProcedureContext, names: list[str], *, may_move: bool = True) -> None:
+def _check_evacuation(context: ProcedureContext, names: list[str]) -> None:
     """Raise ProcedureError unless the nodes' resources can be moved without losing a service or data."""
     cib = read_cib(context.backend)
     used = {name: found for name in names if (found := running_on(cib, name))}
     if not used:
         return
     risks: tuple[str, ...] = ()
-    if may_move and all(is_local_node(name) or _is_removable_via_cluster(context, name) for name in used):
+    if all(is_local_node(name) or _is_removable_via_cluster(context, name) for name in used):
         online = [name for name in names if node_is_online(cib, name)]
         evidence = gather(context.backend)
         risks = tuple(evacuation_risks(context.backend.parsed(), evidence, online, int(time.time())))
