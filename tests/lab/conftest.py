@@ -166,7 +166,7 @@ def labs_are_examined(request: pytest.FixtureRequest, monkeypatch: pytest.Monkey
 
 @pytest.fixture(scope="session")
 def released_commands(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Install the first release and return its command directory, for use as a node's `commands`."""
+    """Install release 1.2 and return its command directory, for use as a node's `commands`."""
     try:
         return released.make(tmp_path_factory.mktemp("released"))
     except released.NotInHistory as error:

@@ -21,8 +21,6 @@ from tests.lab import released
 from tests.roots.images import mirror
 from tests.run import ROOT
 
-RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
-"""The released commit that the package upgrade tests start from by default."""
 KEPT = ROOT / "build/packages"
 KEPT_MAX = 6
 SOURCES = re.findall(r'(?m)^sources="(.*)"', (ROOT / "run").read_text())[0].split()
@@ -63,7 +61,7 @@ def _pack_interpreter(directory: Path) -> None:
         subprocess.run(["dpkg-deb", "-Znone", "--build", root, directory], check=True, capture_output=True)
 
 
-def of_release(commit: str = RELEASED) -> Path:
+def of_release(commit: str = released.RELEASED) -> Path:
     """Return the package of a release, built with its own scripts. Skip the test if Git lacks the commit."""
     try:
         return kept(commit, lambda directory: _build_release(commit, directory))
@@ -115,8 +113,7 @@ def _build_checkout(directory: Path, *options: str) -> None:
 
 def build(python: Path, source: Path, directory: Path, *options: str) -> None:
     """Package the environment of `python` with the build script in `source`."""
-    earlier = source / "debian/build.py"
-    command = [python, "-I", earlier if earlier.exists() else source / "packages", directory, *options]
+    command = [python, "-I", source / "packages", directory, *options]
     environment = os.environ | {"PYTHON": PYTHON.name}
     done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     assert done.returncode == 0, done.stderr

@@ -8,10 +8,8 @@ import pytest
 
 from ipc import entry_points
 from ipc.supervision import ProcessName
-from tests.lab.released import RELEASES
+from tests.lab.released import RELEASED, NotInHistory, take_out
 from tests.run import CODE, ROOT
-from tests.turns import git
-from tests.unit.test_released_names import released
 
 TABLE = {name: module for name, module in vars(entry_points).items() if name.isupper()}
 PRODUCT = [package for package in CODE if package not in ("lab", "tests")]
@@ -32,10 +30,6 @@ FOREIGN_PROCESSES = {
     "manage": {"NODE_ADDRESSES", "RANDOM_DRILL"},
 }  # fmt: skip
 """The processes of other packages that each package may start."""
-NEVER_STARTED_ACROSS_VERSIONS = {
-    "crmd.remote_gate",  # The first release had no package, and is stopped before pip replaces it.
-    "crmsh.tools.members_settings",  # Only the `heartbeat check` command of the same installation starts it.
-}
 
 
 def is_runnable(module):
@@ -58,13 +52,12 @@ def test_a_package_starts_only_its_declared_processes(package):
     assert {name for name in used if TABLE[name].split(".")[0] != package} == FOREIGN_PROCESSES.get(package, set())
 
 
-@pytest.mark.parametrize("commit", RELEASES)
-def test_modules_that_a_release_starts_by_name_still_exist(commit):
-    if released(commit, "pyproject.toml") is None:
-        pytest.skip("the released version is not in the history")
-    found = git(ROOT, "grep", "-hE", LITERAL_START, commit, "--", *PRODUCT)
-    modules = {match[-1] for match in re.findall(LITERAL_START, found)}
-    modules.update(re.findall(r'^[A-Z_]+ = "([a-z_.]+)"', released(commit, "ipc/entry_points.py") or "", re.M))
+def test_modules_that_the_release_starts_by_name_still_exist(tmp_path):
+    try:
+        take_out(RELEASED, tmp_path)
+    except NotInHistory as error:
+        pytest.skip(f"the released version is not in the history: {error}")
+    modules = re.findall(r'(?m)^[A-Z_]+ = "([a-z_.]+)"', (tmp_path / "ipc/entry_points.py").read_text())
 
     assert modules
-    assert [module for module in modules - NEVER_STARTED_ACROSS_VERSIONS if not is_runnable(module)] == []
+    assert [module for module in modules if not is_runnable(module)] == []

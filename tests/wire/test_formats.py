@@ -1,4 +1,4 @@
-"""Wire and storage formats match their snapshot, and are compatible with released versions in both directions."""
+"""Wire and storage formats match their snapshot, and are compatible with release 1.2 in both directions."""
 
 import json
 import subprocess
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.released import RELEASES, ROOT, NotInHistory, take_out
+from tests.lab.released import RELEASED, RELEASES, ROOT, NotInHistory, take_out
 from tests.wire.formats import FORMATS
 
 HERE = Path(__file__).parent
@@ -32,13 +32,25 @@ def test_formats_match_the_snapshot():
     assert listed == (HERE / "formats.txt").read_text()
 
 
-@pytest.mark.parametrize("commit", RELEASES, ids=lambda commit: commit[:7])
-def test_released_data_survives_a_round_trip(commit, tmp_path):
+def examples_of(commit, tree):
     try:
-        take_out(commit, tmp_path)
+        take_out(commit, tree)
     except NotInHistory as error:
         pytest.skip(f"the released version is not in the history: {error}")
-    theirs = json.loads(formats(tmp_path, "examples"))
+    return json.loads(formats(tree, "examples"))
+
+
+@pytest.mark.parametrize("commit", RELEASES[:-1], ids=lambda commit: commit[:7])
+def test_data_that_an_older_release_stored_can_be_read(commit, tmp_path):
+    stored = {name: texts for name, texts in examples_of(commit, tmp_path).items() if name.startswith("disk: ")}
+    ours = json.loads(formats(ROOT, "again", stored))
+    back = json.loads(formats(tmp_path, "again", ours))
+    assert "disk: journal of the CIB" in stored
+    assert back == stored
+
+
+def test_released_data_survives_a_round_trip(tmp_path):
+    theirs = examples_of(RELEASED, tmp_path)
     ours = json.loads(formats(ROOT, "again", theirs))
     back = json.loads(formats(tmp_path, "again", ours))
     assert {"nodes: membership", "nodes: controllers", "disk: journal of the CIB"} < theirs.keys()

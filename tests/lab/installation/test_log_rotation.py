@@ -1,4 +1,4 @@
-"""The package's logrotate rule, on a member, a remote node, and members that still run a released version."""
+"""The package's logrotate rule, on a member, a remote node, and a member that still runs release 1.2."""
 
 import shutil
 from pathlib import Path
@@ -9,7 +9,6 @@ from host.install.system_files import settings
 from ipc.system.linux_distribution import DEBIAN
 from lab.namespaces.lab import Lab, available
 from lab.testbed.remote_nodes import add_machine
-from tests.lab import released
 
 pytestmark = pytest.mark.lab
 
@@ -17,18 +16,13 @@ OPEN_FILES = ["sh", "-c", "readlink /proc/[0-9]*/fd/* || true"]
 
 
 @pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/install/system_files.py", "ipc/log/rotation.py"))
-def test_rotation_reopens_all_logs_and_applies_no_edit(tmp_path_factory):
+def test_rotation_reopens_all_logs_and_applies_no_edit(released_commands):
     if reason := available() or ("" if shutil.which("logrotate") else "logrotate is missing"):
         pytest.skip(f"the lab cannot run here: {reason}")
-    try:
-        versions = {f"v{each[:7]}": released.make(tmp_path_factory.mktemp("v"), each) for each in released.RELEASES}
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    names = ["today", *versions]
+    names = ["today", "released"]
     with Lab.create(names) as lab:
         rule = settings(lab["today"].commands, DEBIAN)[Path("/etc/logrotate.d/ha-pacekeeper")]
-        for name, commands in versions.items():
-            lab[name].commands = commands
+        lab["released"].commands = released_commands
         lab.write_cluster_files(f"bcast eth0\nnode {' '.join(names)}\n", "auth 1\n1 sha256 old-secret\n")
         machine = add_machine(lab, "remote")
         lab.boot()

@@ -5,7 +5,6 @@ import signal
 import pytest
 
 from lab.testbed.remote_nodes import add_machine
-from tests.lab import released
 from tests.lab.operation.test_private_attributes import pair
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
@@ -63,16 +62,3 @@ def test_start_state_applies_once_and_fail_fast_powers_the_node_off(tmp_path):
         lab.wait_for("node2 is off", lambda: not node2.is_on)
         # reboot(2) ends a PID namespace with SIGINT for a power-off, and with SIGHUP for a restart.
         assert node2._holder.returncode == -signal.SIGINT  # noqa: SLF001
-
-
-@pytest.mark.long(seconds=30, watches=WATCHES)
-def test_start_state_holds_under_a_released_dc(tmp_path):
-    try:
-        commands = released.make(tmp_path, released.RELEASES[2])
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with pair(tmp_path / "agent") as nodes:
-        nodes.lab["node1"].commands = commands
-        start_in_standby(nodes)
-        assert nodes.do("node2", "crmadmin -D -q") == "node1"
-        assert nodes.code("node2", "attrd_updater -z -n cpu -U 1") == 3

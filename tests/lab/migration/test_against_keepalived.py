@@ -18,20 +18,15 @@ import pytest
 from lab.namespaces.diagnostics import collect_diagnostics
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.network import Bridge
-from lab.namespaces.node import COMMANDS, Node
-from tests.lab import released
+from lab.namespaces.node import Node
 from tests.lab.keepalived_scenarios import (
-    CHECK,
     FAULTS,
     NODES,
-    NOTIFY,
     SCENARIOS,
     SERVE,
     TELL,
     Step,
-    instance,
     sequence,
-    tracks,
 )
 from tests.seeds import first_seed
 
@@ -258,45 +253,3 @@ def test_imported_cluster_behaves_like_keepalived(name: str) -> None:
             for node in imported.running:
                 starts = imported.shell(node, "cat /run/starts").split()
                 assert len(starts) == len(set(starts)) > 0, "a daemon that a script started has died"
-
-
-@pytest.mark.long(seconds=60, watches=WATCHES)
-def test_cluster_imported_by_a_release_fails_over_during_and_after_an_upgrade(tmp_path: Path) -> None:
-    try:
-        commands = released.make(tmp_path, released.RELEASES[2])
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    route = "virtual_routes {\n10.10.0.0/16 via 10.5.0.9 dev lan table 7\n}"
-    with keepalived_pair(CHECK + instance(1, "db", tracks(), route, NOTIFY)) as pair:
-
-        def wait_for(master: str, state_of_other: str) -> None:
-            def is_reached() -> bool:
-                seen = pair.observe()
-                return all(
-                    (len(seen.network[node]), seen.calls.get(f"{node} root INSTANCE db", ["-"])[-1].split()[0])
-                    == ((2, "MASTER") if node == master else (0, state_of_other))
-                    for node in NODES
-                )
-
-            pair.lab.wait_for(f"{master} is MASTER and its peer is {state_of_other}", is_reached)
-
-        wait_for("n1", "BACKUP")
-        for node in reversed(NODES):
-            pair.stop(node)
-            pair.lab[node].commands = commands
-        pair.is_migrated = True
-        for node in NODES:
-            pair.start(node)
-        pair.lab.wait_for("both are online", pair.has_expected_members)
-        pair.shell("n1", f"crm configure import n1={CONF} n2={CONF} -y")
-        wait_for("n1", "BACKUP")
-        for node in reversed(NODES):
-            pair.stop(node)
-            pair.lab[node].commands = COMMANDS
-            pair.start(node)
-            pair.lab.wait_for("both are online", pair.has_expected_members)
-            wait_for("n1", "BACKUP")
-            pair.perform(Step("n1", "check", True))
-            wait_for("n2", "FAULT")
-            pair.perform(Step("n1", "check", False))
-            wait_for("n1", "BACKUP")

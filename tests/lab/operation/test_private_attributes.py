@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from tests.lab import released
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
@@ -113,41 +112,6 @@ def test_private_attributes_are_replicated_but_not_written_to_the_cib(tmp_path: 
         nodes.do("node2", "attrd_updater -p -n lsn -U 8; heartbeat stop")
         nodes.start("node2", seen_by="node1")
         assert nodes.do("node2", "attrd_updater -n lsn -A -q") == 'a "b" <c>'
-
-
-@pytest.mark.long(seconds=45, watches=WATCHES)
-@pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:8])
-def test_private_attributes_are_in_the_cib_only_while_a_released_member_is_online(tmp_path: Path, commit: str) -> None:
-    try:
-        commands = released.make(tmp_path, commit)
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with pair(tmp_path / "agent") as nodes:
-        nodes.lab["node2"].commands = commands
-        nodes.start("node1", seen_by="node1")
-        nodes.do("node1", "attrd_updater -p -n lsn -U 1")
-        assert not nodes.in_cib("node1", "lsn")
-
-        nodes.start("node2", seen_by="node1")
-        assert nodes.do("node2", "attrd_updater -p -n lsn -N node1 -Q -q") == "1"
-        assert nodes.in_cib("node1", "lsn")
-        nodes.promote()
-
-        nodes.do("node2", "attrd_updater -p -n lsn -N node1 -U 2; heartbeat stop")
-        nodes.lab.wait_for("they have left the CIB", lambda: not nodes.in_cib("node1", "lsn"))
-        assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "2"
-
-        # under a released DC
-        nodes.do("node1", "cibadmin -D -A '//clone'; crm_resource --wait")
-        nodes.start("node2", seen_by="node1")
-        nodes.do("node1", "heartbeat stop")
-        nodes.start("node1", seen_by="node2")
-        assert (nodes.do("node1", "crmadmin -D -q"), nodes.code("node1", "attrd_updater -n lsn -Q")) == ("node2", 78)
-        nodes.do("node1", "attrd_updater -p -n lsn -U 3")
-        nodes.lab.wait_for("the DC reads it", lambda: not nodes.code("node2", "attrd_updater -n lsn -N node1 -Q"))
-        nodes.do("node2", "heartbeat stop")
-        nodes.lab.wait_for("it has left the CIB", lambda: not nodes.in_cib("node1", "lsn"))
-        assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "3"
 
 
 @pytest.mark.long(seconds=25, watches=("cib/typed_views/transient_node_attributes.py", "crmd/dc/node_states.py"))

@@ -8,7 +8,7 @@ import pytest
 from lab.namespaces.lab import Lab, available
 from lab.testbed.single_node import Machine
 from lab.testbed.systemd_node import unavailable
-from tests.lab import containers, released
+from tests.lab import containers
 from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(available()), reason=available() or "-")]
@@ -112,26 +112,6 @@ def test_members_and_a_remote_node():
         fault.write_text("1\n")
         lab.wait_for("the recovery", lambda: "db7 stop" in site.story())
         assert (site.story()[before : before + 3], site.fenced()) == (["db7 monitor-fault"] * 3, [])
-
-
-@pytest.mark.long(seconds=40, watches=WATCHES)
-@pytest.mark.parametrize("old", [("node1", "node2"), ("node2",), ("db7",)], ids="+".join)
-def test_released_nodes(old, tmp_path):
-    try:
-        commands = released.make(tmp_path, released.RELEASES[2])
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with Lab.create(["node1", "node2"]) as lab, closing((site := RemoteCluster(lab)).cluster):
-        for name in old:
-            lab[name].commands = commands
-        site.begin(fencing=True)
-        if "node1" not in old:
-            assert ("db7 runs a version" if "db7" in old else "requires all members") in reload(lab["node1"], "web")
-        tolerate(site, 2)
-        assert site.story() == ["db7 start"]
-        (lab.directory / "faults/web.monitor").write_text("1\n")
-        lab.wait_for("the recovery", lambda: "db7 stop" in site.story())
-        assert site.story().index("db7 stop") > (1 if "db7" in old else 3)
 
 
 @pytest.mark.long(seconds=30, watches=WATCHES)

@@ -3,7 +3,7 @@
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from tests.lab import containers, released
+from tests.lab import containers
 from tests.lab.conftest import ha_cf
 from tests.lab.plain_site import PlainSite
 from tests.lab.remote_nodes import test_bundles
@@ -163,36 +163,6 @@ def test_no_secret_is_sent_without_a_cluster_key(make_cluster):
 
     site.do("crm -F -w resource param db set password plain; crm -w resource move db node2")
     site.lab.wait_for("db needs no secret", lambda: site.calls("node2")[-1] == "start plain")
-    site.assert_no_leak_or_crash()
-
-
-@pytest.mark.long(seconds=50, watches=WATCHES)
-@pytest.mark.parametrize("commit", released.RELEASES[2:4])
-def test_secrets_are_exchanged_with_a_released_member(make_cluster, tmp_path, commit):
-    site = SecretSite(make_cluster(start=False, engine="heartbeat"), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
-    old, new = site.lab["node1"], site.lab["node2"]
-    try:
-        old.commands = released.make(tmp_path, commit)
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    site.start()
-    site.do("cibsecret -C set db password hush-1", on="node2")
-    site.add_db()
-
-    new.stop()
-    site.do("! cibsecret -C set db password hush-2")
-    assert site.rejoin("node2") == "monitor hush-2"
-    assert site.calls("node1") == ["monitor hush-1", "start hush-1"]
-
-    site.do("crm -w resource move db node2")
-    old.stop()
-    site.do(f"rm -r {SECRETS}")
-    site.do("cibsecret set db password hush-3", on="node2")
-    calls = site.calls("node2")
-    assert site.rejoin("node1") == "monitor hush-3"
-    site.wait_for_failure(False)
-    site.do("cibsecret sync; cibsecret check db password")
-    assert site.calls("node2") == calls
     site.assert_no_leak_or_crash()
 
 

@@ -278,17 +278,3 @@ systemctl enable --now corosync pacemaker""")
         site.do("crm maintenance off")
         assert watch.since(count) == []
         update_and_go_down(watch)
-
-
-@pytest.mark.long(seconds=120, watches=WATCHED)
-def test_released_nodes_stop_resources_in_order_after_a_package_upgrade() -> None:
-    with machines(2, units=UNITS) as site, watched(site) as watch:
-        give_script(site)
-        site.install(package=debian_package.of_release())
-        site.form()
-        site.configure(CONFIGURATION.replace("lsb:queue", "systemd:queue"))  # its executor does not order scripts
-        with watch.nothing_moves():
-            site.install()
-            site.everywhere("sh /var/lib/dpkg/info/heartbeat.prerm remove")
-        assert site.everywhere("systemctl show heartbeat -p TimeoutStopUSec --value") == ["28min\n"] * 2
-        assert {watch.moves(power_off), watch.moves(restart)} == set(site.names)

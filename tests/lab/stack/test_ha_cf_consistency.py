@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from functools import partial
-from pathlib import Path
 
 import pytest
 
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import INTERFACE, Node
-from tests.lab import released
 from tests.lab.conftest import KEYS
 from tests.lab.installation.test_first_cluster import crm, is_online
 
@@ -79,23 +77,3 @@ def test_differences_are_reported_and_removed_nodes_leave_no_ucast_line() -> Non
         assert left in told(first, "crm cluster check")
         crm(first, "cluster remove -F node2")
         assert second.address not in first.file(HA_CF).read_text()
-
-
-@pytest.mark.long(seconds=45, watches=("heartbeat/file_changes.py",))
-def test_check_and_node_removal_work_with_a_released_member(tmp_path: Path) -> None:
-    if reason := available():
-        pytest.skip(f"the lab cannot run here: {reason}")
-    try:
-        commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with Lab.create(NAMES[:3]) as lab:
-        first, old, third = lab.nodes.values()
-        old.commands = commands
-        start(lab)
-        assert "settings in ha.cf (not reported by node2)" in told(first, "crm cluster check")
-        assert "well   all nodes were looked at" in told(old, "crm cluster check")
-        crm(first, "cluster remove -F node3")
-        assert "node3" not in old.file(HA_CF).read_text()
-        assert third.address not in first.file(HA_CF).read_text()
-        assert f"ha.cf on node2 has a ucast line for {third.address}" in told(first, "crm cluster check")

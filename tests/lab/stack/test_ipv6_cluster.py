@@ -1,12 +1,9 @@
 """Test clusters on IPv6 networks, and the migration to IPv6 with a member that supports only IPv4."""
 
-from pathlib import Path
-
 import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE, Node
-from tests.lab import released
 from tests.lab.conftest import KEYS
 from tests.lab.installation.test_first_cluster import crm, invited, is_online
 
@@ -112,43 +109,3 @@ def test_host_names_ping_addresses_and_the_arbiter_work_over_ipv6() -> None:
                 lab.wait_for("the vote", lambda: "has given its vote to this node" in shell(first, "heartbeat status"))
             finally:
                 third.kill()
-
-
-@pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/preflight_checks.py"))
-def test_last_ipv4_link_cannot_be_removed_while_a_member_lacks_ipv6(tmp_path: Path) -> None:
-    try:
-        commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    only_ipv6 = f"{TIMES}ucast6 {INTERFACE} new\nucast6 {INTERFACE} old\nnode new old\n"
-    with Lab.create(["new", "old"]) as lab:
-        new, old = lab.nodes.values()
-        old.commands = commands
-        lab.write_cluster_files(f"{only_ipv6}bcast {INTERFACE}\n", KEYS)
-        lab.boot()
-        give_ipv6(lab, "fd00:20::", keep_ipv4=True)
-        lab.start()
-        lab.wait_for("both are online", lambda: is_online(new, "new old") and is_online(old, "new old"))
-        assert "Traceback" not in shell(old, "crm cluster check")
-
-        take(new, only_ipv6)
-        for line in ("heartbeat reload", "heartbeat check", "heartbeat restart", "crm cluster check"):
-            done = new.run(line.split(), check=False)
-            assert done.returncode, line
-            assert "no IPv4 link is left, which would disconnect old" in done.stdout + done.stderr, line
-        assert f"link bcast {INTERFACE}: hears old\n" in shell(new, "heartbeat status")
-        assert "network.refused" not in old.file("/var/log/pacekeeper/ha-log").read_text()
-
-        old.stop()
-        old.commands = new.commands
-        old.start()
-        lab.wait_for("both are online", lambda: is_online(old, "new old"))
-        view = shell(new, "heartbeat status | grep -o '^view [0-9]*'")
-        for node in (new, old):
-            take(node, only_ipv6)
-            node.run(["heartbeat", "reload"])
-        for node in (new, old):
-            lab.wait_for("the link is closed", lambda node=node: "bcast" not in shell(node, "heartbeat status"))
-            node.run(["ip", "-4", "address", "flush", "dev", INTERFACE])
-        crm(old, "configure property stonith-enabled=false")
-        assert shell(new, "heartbeat status | grep -o '^view [0-9]*'") == view

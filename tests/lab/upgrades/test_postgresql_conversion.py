@@ -14,7 +14,6 @@ pytestmark = [
     pytest.mark.skipif(bool(missing()), reason=missing() or "-"),
     pytest.mark.timeout(1200),
 ]
-RELEASE_1_1 = "e4d20ff0675a77214e7f82062e2ad5b773d2a189"
 
 
 def upgrade(node):
@@ -25,7 +24,7 @@ def upgrade(node):
 
 def test_a_database_of_release_1_1_converts_in_place(tmp_path):
     try:
-        commands = released.make(tmp_path, RELEASE_1_1)
+        commands = released.make(tmp_path, released.RELEASE_1_1)
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     with cluster(2, commands=commands) as lab, closing(Database(lab)) as database:

@@ -15,7 +15,6 @@ from crmsh.tools.legacy_node_state import convert_timestamps
 from lab.namespaces.lab import Lab, available, boottime
 from lab.testbed.journal import double_starts, read
 from lab.testbed.recovery_checks import ALARMS
-from tests.lab import released
 from tests.lab.conftest import KEYS, RESOURCES, cib, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -121,17 +120,7 @@ def fenced(mixed: Mixed, node: str) -> bool:
     return node in [name for *_, name in mixed.lab.fencings]
 
 
-@pytest.mark.parametrize(
-    "commit",
-    [
-        released.RELEASED,
-        *(pytest.param(each, marks=pytest.mark.long(seconds=45, watches=("crmd/",))) for each in released.RELEASES[2:]),
-    ],
-    ids=lambda commit: commit[:7],
-)
-def test_released_and_current_nodes_form_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:
-    if commit != released.RELEASED:
-        mixed.lab[OLD].commands = released.make(tmp_path, commit)
+def test_released_and_current_nodes_form_one_cluster(mixed: Mixed) -> None:
     with told(mixed):
         mixed.start(OLD)
         mixed.wait_for("the released node runs everything alone", dc=OLD, online=(OLD,))

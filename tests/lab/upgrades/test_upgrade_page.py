@@ -5,7 +5,6 @@ import pytest
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, cluster, machines
 from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
-from tests.lab.released import RELEASES
 from tests.manual import block
 
 WATCHED = ("docs/user/upgrade.md", "packages/", "host/install/")
@@ -27,10 +26,9 @@ def versions(site: Site) -> set[str]:
 
 
 @pytest.mark.long(seconds=150, watches=WATCHED)
-@pytest.mark.parametrize("commit", RELEASES[1:], ids=lambda commit: commit[:8])  # The first release has no package.
-def test_released_package_is_upgraded_without_downtime(commit: str) -> None:
+def test_released_package_is_upgraded_without_downtime() -> None:
     with machines() as site:
-        site.install(package=debian_package.of_release(commit))
+        site.install(package=debian_package.of_release())
         site.form()
         give_service(site)
         old = versions(site)
@@ -58,7 +56,7 @@ def test_rolling_downgrade_to_released_package() -> None:
             site.do(block("upgrade.md", "## Upgrading with failover"), name)
             install_by_apt(site, install, released, name)
             site.do(block("upgrade.md", "Install the other version"), name)
-        assert [version.partition("-")[0] for version in versions(site)] == ["0.1.0"]
+        assert [version.partition("-")[0] for version in versions(site)] == ["1.2.1"]
         serves(site)
         site.wait_online()
         assert site.lab.fencings == []
