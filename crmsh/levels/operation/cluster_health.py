@@ -12,13 +12,11 @@ from crmsh.levels.fencing import sbd_health
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from host.health.runner import examine
 from ipc.lazy_import import on_demand
-from manage.common.compatibility import Conflict
 from manage.status.display_words import finding_lines
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_check_results import CheckResult, check_results, failure_summary
 from manage.status.health_finding import Finding
 from manage.status.merged_findings import merge_equal
-from manage.status.published_services import published_services
 from manage.status.replication_status import ReplicaStatus
 from pengine.explain.availability_types import Service
 
@@ -30,7 +28,6 @@ else:
 _QUIET = ("--quiet", "-q")
 _TUNING = ("fencing.sbd-slow",)
 """Advice about a setup that works. Printing it with --quiet would make cron send mail about a healthy cluster."""
-_NEW_IN_1_0 = ("monitors.missing", "fencing.not-tested", "machines.stalled")
 
 
 class ClusterHealth(Struct, frozen=True):
@@ -60,10 +57,8 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     seen, found = examine(session.backend)
     checks = check_results(found)
     if any(word in _QUIET for word in arguments):
-        omitted = (*_TUNING, *_NEW_IN_1_0) if Conflict.QUIET_HEALTH.is_old() else _TUNING
-        found = [each for each in found if each.is_notable and each.code not in omitted]
-    services = published_services(seen.services)
-    document = ClusterHealth(seen.summary.state, services, found, checks, seen.failover, seen.replication)
+        found = [each for each in found if each.is_notable and each.code not in _TUNING]
+    document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover, seen.replication)
     if session.out_stream.isatty():  # Scripts count the lines, or search them for a node.
         found = merge_equal(found)
     lines = finding_lines(found, int(time.time()), for_people=session.out_stream.isatty())

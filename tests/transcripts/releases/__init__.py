@@ -1,1 +1,1 @@
-"""The exit codes and output shapes of every release, and their replay. See docs/design/compatibility.md."""
+"""The exit codes and output shapes of the last release, and their replay. See docs/design/compatibility.md."""

@@ -1,6 +1,6 @@
 """Runs commands and API requests for one installation. It reads a request and prints a reply, each as a line of JSON.
 
-Every release's interpreter runs this file, so it uses only the standard library. Commands are forked from a process
+The release's interpreter runs this file too, so it uses only the standard library. Commands are forked from a process
 that has already imported the product, which is about ten times cheaper than starting them.
 """
 
@@ -19,7 +19,6 @@ import time
 import traceback
 from contextlib import suppress
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 
 COMMANDS = Path(sys.executable).parent
@@ -30,7 +29,7 @@ USER, PASSWORD, PORT = "alice", "a password of the lab", 7630
 
 
 def preload():
-    for package in filter(find_spec, ("cib", "pengine", "manage", "crmsh")):
+    for package in ("cib", "pengine", "manage", "crmsh"):
         for each in pkgutil.walk_packages(import_module(package).__path__, f"{package}."):
             if not each.name.endswith("__main__"):
                 module = import_module(each.name)
@@ -78,8 +77,6 @@ def run(words, environment, directory, forked):
 
 def request(method, path, *rest):
     """Send a request to this node's console. `rest` has headers in the form `-HName:value`, and a body."""
-    if not find_spec("console"):
-        return NOT_FOUND, "", ""
     headers = {"Authorization": "Basic " + base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()}
     headers |= dict(each[2:].split(":", 1) for each in rest if each.startswith("-H"))
     body = next((each for each in rest if not each.startswith("-H")), None)

@@ -1,8 +1,7 @@
-"""Compares results with the recorded facts, and applies exceptions.toml."""
+"""Compares results with the recorded facts, and applies the deliberate breaks of breaks.toml."""
 
 import re
 import tomllib
-from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -10,47 +9,38 @@ from tests.transcripts.releases.shapes import Shape
 from tests.transcripts.releases.transcript import HERE
 
 
-class AllowedChange(msgspec.Struct, forbid_unknown_fields=True):
-    reason: Literal["wrong result", "double start", "data loss", "unintended outage", "harmless conflict"]
-    explanation: str
-    releases: str
+class Break(msgspec.Struct, forbid_unknown_fields=True):
+    """A deliberate difference from the release."""
+
+    reason: str
+    changelog: str
+    """A phrase of the changelog entry that gives the upgrade step."""
     cases: dict[str, str]
-    """For each case, a regular expression for the allowed differences."""
+    """For each case, a regular expression for the beginning of the allowed differences."""
 
 
-EXCEPTIONS = msgspec.convert(tomllib.loads((HERE / "exceptions.toml").read_text()), dict[str, AllowedChange])
+BREAKS = msgspec.convert(tomllib.loads((HERE / "breaks.toml").read_text()), dict[str, Break])
 
 
-class Difference(NamedTuple):
-    case: str
-    release: str
-    text: str
-    """The missing fact, or `exit OLD -> NEW`."""
-
-
-def differences(case, result, releases, *, is_repeatable):
-    """Return how a result differs from the recordings of some releases."""
+def differences(case, result, *, is_repeatable):
+    """Return the recorded facts that a result lacks. A changed exit code is returned as `exit OLD -> NEW`."""
     shape = Shape(result, case.options, is_repeatable=is_repeatable)
-    return [
-        Difference(case.line[2:], letter, f"{fact} -> {shape.exit[5:]}" if fact.startswith("exit ") else fact)
-        for fact, letters in case.facts.items()
-        if not shape.keeps(fact)
-        for letter in sorted(letters & releases)
-    ]
+    missing = (fact for fact in sorted(case.facts) if not shape.keeps(fact))
+    return [f"{fact} -> {shape.exit[5:]}" if fact.startswith("exit ") else fact for fact in missing]
 
 
-def problems(results, releases, *, is_repeatable):
-    """Describe the breaks among pairs of a case and its result, and the exceptions that are no longer needed."""
+def problems(results, *, is_repeatable, breaks=BREAKS):
+    """Describe the unlisted breaks among pairs of a case and its result, and the listed breaks that did not occur."""
     lines = []
     for case, result in results:
-        found = differences(case, result, releases, is_repeatable=is_repeatable)
-        for title, allowed in EXCEPTIONS.items():
-            if (pattern := allowed.cases.get(case.line[2:])) and releases & set(allowed.releases):
-                excused = [each for each in found if each.release in allowed.releases and re.match(pattern, each.text)]
-                found = [each for each in found if each not in excused]
-                lines += [] if excused else [f"{case.line}\n  the exception {title!r} is unnecessary"]
+        found = differences(case, result, is_repeatable=is_repeatable)
+        for title, listed in breaks.items():
+            if pattern := listed.cases.get(case.line[2:]):
+                unlisted = [each for each in found if not re.match(pattern, each)]
+                if unlisted == found:
+                    lines += [case.line, f"  the entry {title!r} of breaks.toml is unnecessary"]
+                found = unlisted
         if found:
-            texts = dict.fromkeys(each.text for each in found)
-            listed = (f"  {''.join(each.release for each in found if each.text == text)} {text}" for text in texts)
-            lines += [case.line, *listed, *(f"    {line}" for line in result.err.splitlines()[-3:])]
+            errors = result.err.splitlines()[-3:]
+            lines += [case.line, *(f"  {each}" for each in found), *(f"    {each}" for each in errors)]
     return "\n".join(lines)

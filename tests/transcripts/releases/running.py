@@ -49,7 +49,7 @@ def _server(command, environment):
 
 @contextmanager
 def offline(commands):
-    """Yield a function that runs a case at a compatibility level, on a new copy of the files."""
+    """Yield a function that runs a case on a new copy of the files."""
     with tempfile.TemporaryDirectory() as temporary:
         home, agents = Path(temporary, "home"), str(HERE / "agents")
         environment = {f"PACEKEEPER_{name}_DIR": str(home) for name in ("CONFIG", "STATE", "RUN", "LOG")}
@@ -57,20 +57,20 @@ def offline(commands):
         environment |= {"OCF_ROOT": agents, "PACEKEEPER_FENCE_DIRS": agents, "LANG": "C.UTF-8", "TZ": "UTC"}
         with _server(_server_command(commands), environment) as run:
 
-            def run_case(case, level):
+            def run_case(case):
                 shutil.rmtree(home, ignore_errors=True)
                 shutil.copytree(HERE / "files", home)
                 (home / "cib").mkdir()
                 shutil.copy(home / "cluster.xml", home / "cib/cib.xml")
                 words = case.commands
                 file = words[0].pop(0).partition("=")[2] if words[0][0].startswith("CIB_file=") else "cluster.xml"
-                variables = {"PACEKEEPER_COMPATIBILITY": level} | ({"CIB_file": str(home / file)} if file else {})
+                variables = {"CIB_file": str(home / file)} if file else {}
                 return run(words, variables, home, lambda _words: True)
 
             yield run_case
 
 
-def live(commands, entries, level="", differs=lambda _case, _result: False):
+def live(commands, entries, differs=lambda _case, _result: False):
     """Run a transcript on node1 of a new cluster, and yield each case with its result.
 
     Only `crm` is forked. The other commands go through the node's tool server, as they do for users.
@@ -87,7 +87,6 @@ def live(commands, entries, level="", differs=lambda _case, _result: False):
         node.run(["sh", "-ec", DISK_TOOLS])
         variables = {
             "LAB": str(lab.directory),
-            "LEVEL": level,
             "ACCOUNT": user_line(command_server.USER, command_server.PASSWORD).strip(),
         }
         earlier = {}

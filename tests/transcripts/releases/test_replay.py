@@ -1,12 +1,11 @@
-"""Today's commands keep the exit codes and output shapes that each release had for CIB files."""
+"""Today's commands keep the exit codes and output shapes that the last release had for CIB files."""
 
 import pytest
 
 from lab.namespaces.node import COMMANDS
-from manage.common.compatibility import LEVELS
 from tests.lab import released
 from tests.transcripts.releases import running, transcript
-from tests.transcripts.releases.comparison import EXCEPTIONS, problems
+from tests.transcripts.releases.comparison import BREAKS, Break, problems
 from tests.transcripts.releases.shapes import Result, Shape
 
 
@@ -17,30 +16,40 @@ def run():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("path", transcript.OFFLINE, ids=lambda path: path.stem)
-def test_offline(run, path, level):
-    results = ((each, run(each, level)) for each in transcript.read(path) if each.is_distinct_at(level))
-    if found := problems(results, transcript.releases_of(level), is_repeatable=True):
+def test_offline(run, path):
+    results = ((each, run(each)) for each in transcript.read(path) if each.is_case)
+    if found := problems(results, is_repeatable=True):
         pytest.fail(f"These cases no longer behave as released:\n{found}", pytrace=False)
 
 
-def test_every_release_and_case_is_recorded():
-    assert {commit[:8] for commit in released.RELEASES} <= {commit for commit, _ in transcript.RELEASES.values()}
-    known = set()
-    for path in (*transcript.OFFLINE, transcript.LIVE):
-        cases = [each for each in transcript.read(path) if each.is_case]
-        assert [each.line for each in cases if not each.facts] == []
-        assert set().union(*(letters for each in cases for letters in each.facts.values())) == set(transcript.RELEASES)
-        known |= {each.line[2:] for each in cases}
-    scripts = [each for each in transcript.read(transcript.SCRIPTS) if each.is_case]
-    assert [each.line for each in scripts if not each.facts] == []
-    assert {each.commands[0][0] for each in scripts} == {path.name for path in transcript.HERE.glob("scripts/*")}
-    assert set().union(*(letters for each in scripts for letters in each.facts.values())) == transcript.releases_of(
-        "1.0"
-    )
-    known |= {each.line[2:] for each in scripts}
-    assert {case for each in EXCEPTIONS.values() for case in each.cases} <= known
+def test_every_case_and_script_is_recorded():
+    cases = [each for path in transcript.ALL for each in transcript.read(path) if each.is_case]
+    assert [each.line for each in cases if not each.facts] == []
+    assert {case for each in BREAKS.values() for case in each.cases} <= {each.line[2:] for each in cases}
+    scripts = {each.commands[0][0] for each in transcript.read(transcript.SCRIPTS) if each.is_case}
+    assert scripts == {path.name for path in transcript.HERE.glob("scripts/*")}
+
+
+def test_the_changelog_lists_every_break():
+    newest_section = (released.ROOT / "CHANGELOG.md").read_text().split("\n## ")[1]
+    text = " ".join(newest_section.split())
+    assert [title for title, each in BREAKS.items() if each.changelog not in text] == []
+
+
+@pytest.mark.parametrize(
+    ("code", "pattern", "expected"),
+    [
+        (0, "", ""),
+        (2, "", "$ crm status\n  exit 0 -> 2"),
+        (2, "exit 0 -> 2", ""),
+        (0, "exit 0 -> 2", "$ crm status\n  the entry 'strict' of breaks.toml is unnecessary"),
+    ],
+)
+def test_a_break_must_be_listed_and_a_listed_break_must_occur(code, pattern, expected):
+    case = transcript.Entry("$ crm status", {"exit 0"})
+    breaks = {"strict": Break("a reason", "a phrase", {"crm status": pattern})}
+    assert problems([(case, Result([code], "", ""))], is_repeatable=True, breaks=breaks) == expected
 
 
 @pytest.mark.parametrize(

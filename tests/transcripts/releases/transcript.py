@@ -1,4 +1,4 @@
-"""Reads and writes transcripts: commands, each followed by the facts that the releases showed for it."""
+"""Reads and writes transcripts: commands, each followed by the facts that the release showed for it."""
 
 import shlex
 import textwrap
@@ -11,22 +11,7 @@ HERE = Path(__file__).parent
 OFFLINE = sorted(HERE.glob("offline/*.txt"))
 LIVE = HERE / "live.txt"
 SCRIPTS = HERE / "scripts.txt"
-"""Only the releases of level 1.0 record whole scripts."""
-RELEASES = {
-    "a": ("729425fa", "0.1a"),
-    "b": ("42f28545", "0.1b"),
-    "c": ("aa54cb90", "0.1"),
-    "d": ("6b56b6b0", "1.0"),
-    "e": ("4691e146", "1.0"),
-    "f": ("e4d20ff0", "1.0"),
-    "g": ("2e132445", "1.0"),
-}
-"""The commit and compatibility level of each release, by its letter in the transcripts."""
-MAIN_LEVELS = ("0.1", "1.0")
-
-
-def releases_of(level):
-    return {letter for letter, (_, its_level) in RELEASES.items() if its_level == level}
+ALL = (*OFFLINE, LIVE, SCRIPTS)
 
 
 @dataclass
@@ -34,8 +19,7 @@ class Entry:
     """A case (`$`), a preparation (`>`) or a comment."""
 
     line: str
-    facts: dict[str, set[str]] = field(default_factory=lambda: defaultdict(set))
-    """The letters of the releases that showed each fact."""
+    facts: set[str] = field(default_factory=set)
 
     @property
     def is_case(self):
@@ -50,18 +34,6 @@ class Entry:
         words = shlex.split(self.line[2:].partition("  # ")[0])
         return [list(group) for is_separator, group in groupby(words, ";".__eq__) if not is_separator]
 
-    def is_distinct_at(self, level):
-        """Return whether the case needs its own run at a level, because no run at level 0.1 or 1.0 checks its facts."""
-        if level in MAIN_LEVELS:
-            return self.is_case
-        return any(letters & releases_of(level) and not letters & releases_of("0.1") for letters in self.facts.values())
-
-    def record(self, letter, facts):
-        for letters in self.facts.values():
-            letters.discard(letter)
-        for fact in facts:
-            self.facts[fact].add(letter)
-
 
 def read(path):
     entries = []
@@ -69,9 +41,8 @@ def read(path):
         if not line.startswith("  "):
             entries.append(Entry(line))
             continue
-        letters, place, rest = line.split(maxsplit=2)
-        for each in [rest] if place == "text" else rest.split():
-            entries[-1].facts[f"{place} {each}"].update(letters)
+        place, rest = line.split(maxsplit=1)
+        entries[-1].facts.update(f"{place} {each}" for each in ([rest] if place == "text" else rest.split()))
     cases = [each.line for each in entries if each.is_case]
     assert len(set(cases)) == len(cases), f"{path}: add a comment to a repeated case"
     return entries
@@ -83,11 +54,10 @@ def write(path, entries):
 
 def _recorded_lines(entry):
     groups = defaultdict(list)
-    for fact, letters in sorted(entry.facts.items()):
+    for fact in sorted(entry.facts):
         place, rest = fact.split(" ", 1)
-        if letters:
-            groups[place != "exit", place, "".join(sorted(letters))].append(rest)
-    for (_, place, letters), found in sorted(groups.items()):
-        start = f"  {letters} {place} "
+        groups[place != "exit", place].append(rest)
+    for (_, place), found in sorted(groups.items()):
+        start = f"  {place} "
         wrapper = textwrap.TextWrapper(max(60, 120 - len(start)), break_long_words=False, break_on_hyphens=False)
         yield from (start + each for each in (found if place == "text" else wrapper.wrap(" ".join(found))))
