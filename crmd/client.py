@@ -241,13 +241,7 @@ class Client:
 
     def attributes_in_memory(self, node: str = "", name: str = "") -> PrivateValues:
         """Return the attributes that the controller holds outside the CIB. Empty filters match everything."""
-        try:
-            return self._ask(lambda n: QueryPrivate(n, node, name, self._user), PrivateValues)
-        except ClientError as error:
-            if error.rc != exit_codes.PROTOCOL:
-                raise
-            # During an upgrade the controller may be older than the tools, and then keeps all attributes in the CIB.
-            return PrivateValues(0, ())
+        return self._ask(lambda n: QueryPrivate(n, node, name, self._user), PrivateValues)
 
     def fence(
         self,
@@ -323,8 +317,6 @@ class Client:
         `topic` selects the inspection, and `question` is its input. Requires root.
         """
         return self._ask(lambda n: InspectNode(n, node, topic, question), Output)
-
-    look_around = inspect_node  # the released name
 
     def incidents(self, node: str, since_ms: int) -> bytes:
         """Return a member's records of the incidents that had not ended by `since_ms`. See `ReadIncidents`."""

@@ -434,11 +434,16 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     idle: bool = False
     """Whether the DC is idle, according to its last status."""
     all_know: tuple[str, ...] = ()
-    """The capabilities that every member supports."""
+    """`crmd.peer_messages.ABILITIES` once every member has answered the DC's join offer, and empty until then."""
     node_ids: tuple[tuple[str, int], ...] = ()
     """The name and Corosync ID of each node. Empty unless Corosync is the cluster stack."""
     topics: tuple[Topic, ...] = ()
-    """The topic of each entry of `advice`. Empty if the DC runs an older version."""
+    """The topic of each entry of `advice`."""
+
+    @property
+    def all_joined(self) -> bool:
+        """Whether this node has a DC, and every member has answered the DC's join offer."""
+        return bool(self.all_know)
 
 
 class Done(msgspec.Struct, frozen=True, tag=True):
@@ -649,8 +654,3 @@ ClientReply = (
     | Outline
     | Output
 )
-
-
-# Released names
-Errand = NodeTask
-LookAround = InspectNode

@@ -575,9 +575,3 @@ def decode(payload: bytes) -> PeerMessage:
         return _decode(payload)
     except msgspec.MsgspecError as error:
         raise PeerMessageError(f"invalid controller message: {error}") from error
-
-
-# Released names
-ERRANDS = NODE_TASKS
-OfFencer = FencerEnvelope
-OfReplica = ReplicaEnvelope
