@@ -25,7 +25,7 @@ nav:
   - Resources: [resources.md, constraints.md, failures.md, cib-xml.md, remote-nodes.md, bundles.md, live-migration.md, geo-clusters.md]
   - Recipes: [applications.md, web-server.md, nfs.md, drbd.md, postgresql.md, databases.md, cluster-filesystems.md, load-balancers.md, clouds.md]
   - Administration: [crm.md, crm-mon.md, console.md, maintenance.md, rolling-restart.md, nodes.md, node-options.md, upgrade.md, backup.md, remote-administration.md]
-  - Automation: [apply.md, scripting.md, compatibility.md, unattended-setup.md, ansible.md]
+  - Automation: [apply.md, scripting.md, unattended-setup.md, ansible.md]
   - Testing: [drill.md]
   - Monitoring: [health.md, logging.md, alerts.md, metrics.md, incidents.md]
   - Security: [security.md, keys.md]

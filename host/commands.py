@@ -51,7 +51,6 @@ COMMANDS = TOOLS | {
     "pacekeeper-remoted": "remoted.__main__:main",
 }
 HOST_COMMANDS = {
-    "compatibility": "crmsh.tools.compatibility_level:main",
     "console": "console.privileged.__main__:main",
     "install": "crmsh.tools.installation_commands:main_install",
     "uninstall": "crmsh.tools.installation_commands:main_uninstall",

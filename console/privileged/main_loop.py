@@ -36,7 +36,6 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note, render
 from ipc.module_command import module_command
-from ipc.system.compatibility_variable import level_environment
 from ipc.transport.unix_sockets import Listener
 from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
 
@@ -169,7 +168,7 @@ class PrivilegedProcess:
         return await asyncio.create_subprocess_exec(
             *command, *(msgspec.json.encode(each).decode() for each in (handed, self._serving)),
             pass_fds=msgspec.structs.astuple(handed),
-            stdin=asyncio.subprocess.DEVNULL, env=environment | level_environment(), cwd="/",
+            stdin=asyncio.subprocess.DEVNULL, env=environment, cwd="/",
         )  # fmt: skip
 
     def _needs_other_certificate(self) -> bool:

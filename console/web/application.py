@@ -61,7 +61,6 @@ from manage.frontend.view_models.overview import overview
 from manage.frontend.view_models.resource_details import is_configured, resource_details
 from manage.frontend.view_models.resources import ResourceFilter, filter_resources, listed_rows
 from manage.simulation.placement_explanation import ExplainedPlacement, with_claims
-from manage.status.published_services import published_services
 
 
 class Help:
@@ -233,7 +232,7 @@ def _graph(snapshot: Snapshot, request: Request) -> dict[str, object]:
 
 
 def _services(snapshot: Snapshot, _request: Request) -> ServiceList:
-    return ServiceList(snapshot.brief_status.summary.state, published_services(snapshot.brief_status.services))
+    return ServiceList(snapshot.brief_status.summary.state, snapshot.brief_status.services)
 
 
 def _explanation(snapshot: Snapshot, request: Request) -> ExplainedPlacement:

@@ -16,7 +16,6 @@ from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions.nodes import Lifetime
-from manage.common.compatibility import Conflict
 from manage.common.option_parser import REQUIRED, Option, UsageError
 
 TOOL = Tool(
@@ -190,8 +189,7 @@ def _query(call: ToolCall, client: Client) -> int:
     if node and not values and any(_values(client, "", each) for each in names):
         values = {node: ""}  # agents treat an error as a cluster failure, and an empty value as unset
     if not values:
-        code = NO_SUCH if Conflict.MISSING_ATTRIBUTE.is_old() else exit_codes.CONFIG
-        raise Failure(code, f"Could not query value of {name}: attribute does not exist")
+        raise Failure(exit_codes.CONFIG, f"Could not query value of {name}: attribute does not exist")
     for host, value in values.items():
         if call.as_xml:
             call.root.add("attribute", name=name, value=value, host=host)

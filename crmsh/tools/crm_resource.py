@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import io
 import sys
-from collections.abc import Callable
-from contextlib import redirect_stdout
 
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import parent_of, tag_of, to_text
@@ -30,7 +27,6 @@ from manage.actions.resource_restart import Recovered, RestartProgress, require_
 from manage.agents.manual_operations import operation_of
 from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
 from manage.cib_backend import Backend, BackendError
-from manage.common.compatibility import Conflict
 from manage.common.durations import seconds
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.xml_result import XmlTag
@@ -198,25 +194,12 @@ def _answer(call: ToolCall) -> int:
                 if key in _NEED_A_RESOURCE and not given.get("resource"):
                     raise UsageError("Must supply a resource id with -r")
                 _check_node(call, backend, key)
-                return _run_handler(handler, call, backend)
+                return handler(call, backend)
         _check_node(call, backend, "list")
         return _list(call, backend)
     except BackendError as error:
         last = f"Error performing operation: {exit_codes.text_of(error.rc)}"
         raise Failure(error.rc, error.text, (*error.details, last)) from None
-
-
-def _run_handler(handler: Callable[[ToolCall, Backend], int], call: ToolCall, backend: Backend) -> int:
-    """Run a command. If the compatibility level requires it, wrap its text output in XML."""
-    had_no_schema = handler in (_list_raw, _query_xml, _get_value, _agents, _metadata, _list_options)
-    if not (call.as_xml and had_no_schema and Conflict.RESOURCE_XML.is_old()):
-        return handler(call, backend)
-    as_text = ToolCall(call.tool, call.arguments, call.given)
-    as_text.form = "text"
-    with redirect_stdout(io.StringIO()) as text:
-        code = handler(as_text, backend)
-    call.write(text.getvalue())
-    return code
 
 
 def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
@@ -299,8 +282,7 @@ def _locate(call: ToolCall, backend: Backend) -> int:
         line = node if call.given.has("quiet") else f"resource {name} is running on: {node} {_PROMOTED[promoted]}"
         sys.stdout.write(f"{line}\n")
     if not places and not call.given.has("quiet"):
-        stream = sys.stdout if Conflict.NOT_RUNNING.is_old() else sys.stderr
-        stream.write(f"resource {name} is NOT running{f' on {only}' if only else ''}\n")
+        sys.stderr.write(f"resource {name} is NOT running{f' on {only}' if only else ''}\n")
     return exit_codes.OK
 
 

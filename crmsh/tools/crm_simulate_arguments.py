@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from crmsh.invocation.tool_runner import Tool
 from ipc.text.integer_parsing import is_number
-from manage.common.compatibility import Conflict
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
 from manage.simulation.injected_events import (
     ACTIVATING,
@@ -186,8 +185,6 @@ class Arguments:
             try:
                 results.append(ResultInjected(spec))
             except UsageError as error:
-                if Conflict.INVALID_INJECTION.is_old():
-                    raise
                 self.unread.append(f"{error.text}; ignoring it")
         return results
 

@@ -24,7 +24,6 @@ from manage.actions.edit_configuration import read_copy
 from manage.actions.fence_device_queries import query_devices
 from manage.actions.fence_node import request_fencing
 from manage.agents.metadata import agent_types, as_device, run_fence_agent
-from manage.common.compatibility import Conflict
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
@@ -242,8 +241,6 @@ def _fence(call: ToolCall, key: str) -> int:
     try:
         request_fencing(client, target, action, timeout_ms, skip_delays)
     except ClientError as error:
-        if Conflict.FAILED_FENCING.is_old():
-            raise
         raise ClientError(_FAILURE_CODES.get(error.cause, error.rc), error.text, error.details) from error
     return exit_codes.OK
 
@@ -257,7 +254,7 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
     for name in names:
         call.print_text(f"{name}\n")
     call.print_text(f"{count or 'No'} {what}{'' if count == 1 else 's'} found\n")
-    return exit_codes.NO_SUCH if not names and Conflict.EMPTY_LIST.is_old() else exit_codes.OK
+    return exit_codes.OK
 
 
 # --- registration
@@ -361,8 +358,7 @@ def _validate(call: ToolCall, agent: str) -> int:
     done = run_fence_agent(agent, "validate-all", _parameters(call), _query_timeout_ms(call), device)
     errors = done.err or (f"{done.reason}\n" if done.code and done.reason else "")
     if call.as_xml:
-        standard = "stonith" if Conflict.FENCING_XML.is_old() else None
-        checked = call.root.add("validate", agent=agent, class_=standard, valid=not done.code, device=device or None)
+        checked = call.root.add("validate", agent=agent, valid=not done.code, device=device or None)
         said = checked.add("command", code=done.code)
         for source, text in (("stdout", done.out), ("stderr", errors)):
             if text:
@@ -398,9 +394,7 @@ def _history(call: ToolCall) -> int:
     if given.has("last"):
         records = sorted((each for each in records if each.has_fenced), key=lambda each: -each.when)[:1]
         _last_fenced(call, target, records)
-    if call.as_xml and Conflict.FENCING_XML.is_old():
-        _add_events(call.root.add("fence_history", target=target), records)
-    elif call.as_xml and not given.has("last"):
+    if call.as_xml and not given.has("last"):
         _add_events(call.root.add("list", name="Fencing history", count=len(records)), records)
     for record in records:
         device = f", device={record.device}" if record.device and given.has("verbose") else ""

@@ -33,7 +33,6 @@ Commands for this machine:
   uninstall     stop the node and undo 'install'
   place         make crm, cibadmin and the other names run Pacekeeper's tools
   take-back     undo 'place' and restore the other packages' commands
-  compatibility print or set the compatibility level
   node-name     print the name of this node
   reopen-logs   make the daemons reopen their log files
   upgrade-check check the installed version against this running node

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import html
 import json
-from itertools import chain
 
 from msgspec import UNSET, Struct, UnsetType
 from msgspec import to_builtins as plain
 
-from manage.common.compatibility import Conflict
 from manage.status.display_options import ShowOptions, shown_node, shown_resource
 from manage.status.model import (
     BanView,
@@ -24,9 +22,7 @@ from manage.status.model import (
     StatusSummary,
     TicketView,
 )
-from manage.status.published_services import published_services
 from manage.status.text import render_text
-from manage.status.text_layout import format_timestamp
 from pengine.explain.availability_types import Service
 
 
@@ -100,20 +96,14 @@ class Status(Struct, kw_only=True):
 
 def render_json(status: ClusterStatus, options: ShowOptions) -> str:
     """Render the status as a JSON object."""
-    document = plain(status_document(status, options))
-    if Conflict.STATUS_TIMES.is_old():
-        document["summary"]["updated"] = format_timestamp(status.summary.updated)
-        histories = (each["operations"] for of_node in document.get("history", {}).values() for each in of_node)
-        for result in chain(document.get("failures", ()), *histories):
-            result.update({key: "" if result[key] is None else str(result[key]) for key in ("exec_ms", "queue_ms")})
-    return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
+    return json.dumps(plain(status_document(status, options)), indent=2, ensure_ascii=False) + "\n"
 
 
 def status_document(status: ClusterStatus, options: ShowOptions) -> Status:
     """Return the parts of the status that `options` selects."""
     body = Status(
         summary=status.summary,
-        services=published_services(status.services),
+        services=status.services,
         under_way=status.under_way,
         fencing=status.fencing,
         notes=status.advice,

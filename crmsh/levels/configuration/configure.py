@@ -15,7 +15,6 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError, read_cib
-from manage.common.compatibility import Conflict
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.properties import mixed_naming_notices
 from manage.configuration.show import in_document_order, select, text_of, without_empty_sets, xml_of
@@ -120,8 +119,6 @@ def _copy_to_show(session: ShellSession) -> WorkingCopy:
     except BackendError as error:
         path = NodeDirectories.from_environment().cib / "cib.xml"
         if error.rc != exit_codes.DISCONNECT or names_server() or not os.access(path, os.R_OK):
-            raise
-        if Conflict.STOPPED_NODE.is_old():
             raise
     session.warning(f"cannot reach the cluster on this node: showing {path}, which may be out of date")
     return WorkingCopy(read_cib(file_backend(str(path), user=session.preference("user") or None)))

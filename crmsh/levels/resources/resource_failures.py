@@ -19,7 +19,6 @@ from manage.actions.cleanup_targets import check_resource, clean_up
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of, set_failcount
 from manage.actions.nodes import node_element
-from manage.common.compatibility import Conflict
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.failures import failure_lines, failures_of
 from manage.status.pending_actions import describe_pending
@@ -155,8 +154,7 @@ def failcount(session: ShellSession, arguments: list[str]) -> None:
         if node:
             node_element(copy, node)
         found = failcounts_of(session.backend.parsed(), resource, node)
-        listed = found if not node or Conflict.FAIL_COUNT.is_old() else []
-        lines = [f"scope=status name={name} value={value}{'' if node else f' node={at}'}" for at, name, value in listed]
+        lines = [] if node else [f"scope=status name={name} value={value} node={at}" for at, name, value in found]
         total = sum(score_or(value) for _, _, value in found)
         session.report(
             FailCountAttributes([FailCountAttribute(at, name, score_or(value)) for at, name, value in found]),
