@@ -17,7 +17,7 @@ from cib.values.scalars import readable_interval
 from manage.common.durations import human_duration
 from manage.frontend.actions.catalogue import Order
 from manage.frontend.view_models.capitalisation import begun
-from manage.status.display_words import SEVERITIES
+from manage.status.health_finding import SEVERITIES
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 

@@ -14,8 +14,8 @@ from manage.frontend.view_models.resource_details import resource_details
 from manage.frontend.view_models.services import readiness
 from manage.frontend.view_models.suggested_fixes import Way
 from manage.simulation.placement_explanation import with_claims
-from manage.status.display_words import OFF, SEVERITIES, shown_service
-from manage.status.health_finding import UNSEEN, WRONG
+from manage.status.display_words import OFF, shown_service
+from manage.status.health_finding import SEVERITIES, UNSEEN, WRONG
 from manage.status.resource_location import find_views
 from manage.status.service_text import sentence
 

@@ -166,8 +166,8 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
         call.form = "html"
     show_options = _sections(given, call.form)
     if call.form == "text" and not sys.stdout.isatty():
-        # Programs search this text for words such as "stopped" or "offline".
-        show_options.sections -= {"advice", "unserved"} - _asked_for(given)
+        # Programs for Pacemaker search this text for "stopped" or "offline", which notes on a healthy cluster contain.
+        show_options.sections -= {"advice"} - _asked_for(given)
     if not backend.live:
         show_options.sections -= {"unserved"} - _asked_for(given)
     simple = given.has("simple")

@@ -33,6 +33,6 @@ def main(argv: list[str] | None = None) -> int:
 def _check(call: ToolCall) -> int:
     require_root()
     found = check_local_upgrade(LiveBackend())
-    lines = finding_lines(found, int(time.time()), for_people=sys.stdout.isatty())
+    lines = finding_lines(found, int(time.time()))
     sys.stdout.write(f"{json_text(UpgradeFindings(found)) if call.given.has('json') else lines}\n")
     return exit_codes.ERROR if obstacles(found) else exit_codes.OK

@@ -11,7 +11,7 @@ from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.values.scalars import interval_ms_or, is_true
-from manage.actions.sbd import POWER_TIMEOUT_S, longest_wait
+from manage.actions.sbd import longest_wait
 from manage.actions.sbd_inspection import SbdNode, enabled_devices, named_disks
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, WRONG, Finding
@@ -134,14 +134,11 @@ def _about_disks(device: Device, node: SbdNode) -> Iterator[Finding]:
 
 def _about_agent_timeout(device: Device, msgwait_s: int) -> Iterator[Finding]:
     value, needed_s = device.parameters.get("power_timeout"), power_timeout_for(msgwait_s)
-    given_s = interval_ms_or(value) // 1000 if value else POWER_TIMEOUT_S
+    given_s = interval_ms_or(value) // 1000 if value else 0  # Without a value, the agent derives it from msgwait.
     if device.agent != AGENT or not 0 < given_s < needed_s:
         return
     level, code, subject = RISK, TIGHT_TIMEOUT, f"fence device '{device.id}' times out after"
-    if not value:
-        code = OLD_DEFAULT
-        summary = f"on nodes with an earlier Pacekeeper version, {subject} only {given_s} s"
-    elif given_s <= msgwait_s:
+    if given_s <= msgwait_s:
         level, code = WRONG, AGENT_TIMEOUT
         summary = f"{subject} {given_s} s, but msgwait is {msgwait_s} s, so fencing always fails"
     else:

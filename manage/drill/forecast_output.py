@@ -8,8 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from manage.common.durations import human_duration
 from manage.drill.failover_forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
 from manage.replication.replica_sync_state import Sync
-from manage.status.display_words import SEVERITIES
-from manage.status.health_finding import WELL
+from manage.status.health_finding import SEVERITIES, WELL
 
 HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
 SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")
@@ -19,13 +18,13 @@ CERTAIN = (
 )
 
 
-def cells(loss: Loss, now: int, *, for_people: bool = False) -> tuple[str, ...]:
+def cells(loss: Loss, now: int) -> tuple[str, ...]:
     """Return the table row for a failure scenario, with the columns of `HEAD`."""
     arrivals = [each for fate in loss.fates for each in fate.arrivals]
     device = loss.device + (f" {_ago(loss.device_at, now)}" if loss.device_at else "")
     return (
         loss.title,
-        SEVERITIES[loss.level] if for_people else loss.level,
+        SEVERITIES[loss.level],
         describe_outcome(loss),
         _format_downtime(loss.fates),
         _started(arrivals, now),
@@ -84,9 +83,9 @@ def footnotes(forecast: Forecast) -> list[str]:
     return [f"{CERTAIN}; {known}", *forecast.left_out]
 
 
-def table(forecast: Forecast, *, for_people: bool = False) -> Iterator[str]:
+def table(forecast: Forecast) -> Iterator[str]:
     """Yield a table with one row per failure scenario, each followed by its problems and advice."""
-    head, *rows = columns([HEAD, *(cells(each, forecast.at, for_people=for_people) for each in forecast.losses)])
+    head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in forecast.losses)])
     yield head
     for loss, row in zip(forecast.losses, rows, strict=True):
         yield row
@@ -95,9 +94,9 @@ def table(forecast: Forecast, *, for_people: bool = False) -> Iterator[str]:
     yield from footnotes(forecast)
 
 
-def details(loss: Loss, now: int, *, for_people: bool = False) -> Iterator[str]:
+def details(loss: Loss, now: int) -> Iterator[str]:
     """Yield the details of one failure scenario, with a row for each service that is interrupted or moved."""
-    yield from columns([HEAD, cells(loss, now, for_people=for_people)])
+    yield from columns([HEAD, cells(loss, now)])
     yield from _below(loss)
     if fates := (*loss.fates, *loss.going_on):
         yield ""

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.health_finding import RISK, WELL, WRONG, Finding
 from pengine.explain.availability_types import ActualState, Condition, Service, State
 
 OFF, BUSY = "off", "busy"
 """Additional display levels: OFF for stopped on request or unknown, and BUSY for changing."""
-SEVERITIES = {WRONG: "critical", RISK: "warning", UNSEEN: "not checked", WELL: "OK"}
 LEVELS: dict[Condition, str] = {
     "running": WELL, "degraded": RISK, "stopped": OFF, "unknown": RISK,
     "starting": BUSY, "stopping": BUSY, "promoting": BUSY, "demoting": BUSY, "migrating": BUSY,
@@ -64,11 +63,9 @@ def actual_state(service: Service) -> ActualState:
     return ActualState("unknown" if is_stopping or service.awaited else condition, service.nodes)
 
 
-def finding_lines(findings: Sequence[Finding], now: int, *, for_people: bool) -> str:
-    """Return one line for each finding. Scripts match the keywords with which the lines otherwise begin."""
-    headings = {each.level: SEVERITIES[each.level].upper() if for_people else "" for each in findings}
-    width = max(map(len, headings.values()), default=0)
-    return "\n".join(each.line(now, headings[each.level].ljust(width)) for each in findings)
+def finding_lines(findings: Sequence[Finding], now: int) -> str:
+    """Return one line for each finding."""
+    return "\n".join(each.line(now) for each in findings)
 
 
 def node_names(nodes: Sequence[str], most: int = 2) -> str:

@@ -15,6 +15,9 @@ WRONG, RISK, UNSEEN, WELL = "wrong", "risk", "?", "well"
 """The check failed, warns, was not run, or passed."""
 LEVELS = (WRONG, RISK, UNSEEN, WELL)
 """All levels, the most severe first."""
+SEVERITIES = {WRONG: "critical", RISK: "warning", UNSEEN: "not checked", WELL: "OK"}
+"""The word for each level in text output. JSON has the level itself."""
+_SEVERITY_WIDTH = max(map(len, SEVERITIES.values()))
 REMEMBERED_S = 24 * 3600
 """How long a past event, such as a fencing or the crash of a daemon, is reported."""
 PARTLY_CHECKED, NEVER_RESET = "failover.partly-checked", "fence-targets.never-reset"
@@ -88,8 +91,8 @@ class Finding(Struct, frozen=True):
         """
         return self.level != WELL and self.code not in (PARTLY_CHECKED, NEVER_RESET)
 
-    def line(self, now: int, heading: str = "") -> str:
-        """Return the finding as one line for the shell. It begins with `heading`, or else with the level's keyword."""
+    def line(self, now: int) -> str:
+        """Return the finding as one line for the shell. It begins with the severity."""
         text = self.text
         if self.well_at:
             text += f" (confirmed at {clock(self.well_at, now, process_zone())} or later)"
@@ -97,4 +100,5 @@ class Finding(Struct, frozen=True):
             text += f", most recently {human_duration(max(0, now - self.last))} ago"
         if self.checked_at:
             text += f" (checked {human_duration(max(0, now - self.checked_at))} ago)"
-        return f"{heading or self.level:<5}  {self.remedy.after(text) if self.remedy is not None else text}"
+        severity = SEVERITIES[self.level].upper().ljust(_SEVERITY_WIDTH)
+        return f"{severity}  {self.remedy.after(text) if self.remedy is not None else text}"

@@ -400,7 +400,7 @@ class ClusterStatus(Struct):
     advice: list[str] = field(default_factory=list)
     """Notices from the controller and the scheduler about risks and about conditions that delay actions."""
     topics: Notices = field(default_factory=dict)
-    """The topics of `advice`. A DC of an older version sends none."""
+    """The topic of each entry of `advice`."""
     services: list[Service] = field(default_factory=list)
     """The state of each service. Empty unless requested (see `manage.status.service_status`)."""
     failover: list[ServiceFailover] = field(default_factory=list)

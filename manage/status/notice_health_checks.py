@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 
 from cib.values.validation_reports import Report
-from ipc.status_notices import CIB_EDIT, TCP_UNAVAILABLE, Topic
+from ipc.status_notices import CIB_EDIT, OTHER, TCP_UNAVAILABLE
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, Finding
 from manage.status.model import ClusterStatus
@@ -43,7 +42,7 @@ def about_notices(
     in_loop = {name for each in reports if each.code == "constraint.loop" for name in each.resources}
     covered = {"repeating": failing, "configuration": misconfigured, "state": explained, "ordering-loop": in_loop}
     for text in status.advice:
-        topic = topic_of(status, text)
+        topic = status.topics.get(text, OTHER)
         if not codes.isdisjoint(_COVERED_BY.get(topic.code, ())):
             continue
         if topic.code == CIB_EDIT:
@@ -57,24 +56,3 @@ def about_pending_edit(node: str = "") -> Finding:
     summary = f"cib.xml was edited on {node or 'this node'}, but the edit is not applied"
     advice = advise("Review the edit", "crm cib apply-edit", on=node)
     return Finding.of(RISK, "configuration.diverged", summary, remedy=advice, node=node)
-
-
-def topic_of(status: ClusterStatus, text: str) -> Topic:
-    """Return the machine-readable topic of a notice that the cluster status shows.
-
-    `text` is an entry of `status.advice`.
-    """
-    return status.topics.get(text) or _parse_released(text)
-
-
-def _parse_released(text: str) -> Topic:
-    """Derive a status notice's topic from its text. This is needed for older releases, which send no topic."""
-    if ignored := re.match(r"(?:constraint |resource |bundle )?(\S+) is (?:ignored|not run)", text):
-        return Topic("configuration", (ignored[1],))
-    if "no quorum" in text:
-        return Topic("no-quorum")
-    if text.startswith("Fencing is off"):
-        return Topic("fencing-disabled")
-    if text.startswith("The same is tried again and again"):
-        return Topic("repeating", tuple(re.findall(r" (\S+?)_(?:migrate_)?[a-z-]+_\d+\b", text)))
-    return Topic("state", (text.removeprefix("node ").partition(" ")[0],))

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from ipc.status_notices import CLAIM, Topic
+from ipc.status_notices import CLAIM, OTHER, Topic
 from manage.common.suggested_fix import Remedy, remedy
 from manage.status.model import ClusterStatus, NodeView, ResourceView
-from manage.status.notice_health_checks import topic_of
 
 
 class Hindrance(Struct, frozen=True):
@@ -44,7 +43,7 @@ def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[H
     if node and any(each.health_colour == "red" for each in nodes):
         found.append(Hindrance("unhealthy", "true", f"'{name}' cannot run on {node}, which is unhealthy"))
     found += [reason for each in nodes for reason in _on_node(status, view, each)]
-    found += [_other(note) for note in status.advice if _is_about(topic_of(status, note), name)]
+    found += [_other(note) for note in status.advice if _is_about(status.topics.get(note, OTHER), name)]
     return found
 
 

@@ -18,7 +18,7 @@ def assert_identified(lab: Lab, pattern: str) -> str:
 
     def ask(command: str) -> str:
         lines = lab[ASKED].run(command.split(), check=False).stdout.splitlines(keepends=True)
-        return f"# {command}\n" + "".join(line for line in lines if not line.startswith("well"))
+        return f"# {command}\n" + "".join(line for line in lines if not line.startswith("OK"))
 
     def matches() -> bool:
         time.sleep(_PAUSE_S)

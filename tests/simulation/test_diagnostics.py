@@ -64,7 +64,7 @@ def test_healthy_service(name, tmp_path):
     cib = saved(stage, tmp_path)
 
     assert service(stage).state == "runs"
-    assert "wrong" not in run(cib, "cluster health").out
+    assert "CRITICAL" not in run(cib, "cluster health").out
     assert run(cib, "resource failures svc").out == "No failed operations.\n"
     assert resource_details(console(cib), "svc").resource.level == "well"
     assert OUTPUT[-20:] not in cib.read_text()
@@ -76,7 +76,7 @@ def test_start_fails_on_every_host(name, tmp_path):
     cib = saved(stage, tmp_path)
 
     first = run(cib, "cluster health").out.splitlines()[0]
-    assert first.startswith("wrong")
+    assert first.startswith("CRITICAL")
     assert REASON in first
     assert "crm resource failures" in first
     assert REASON in run(cib, "explain svc").out.splitlines()[0]
@@ -94,7 +94,7 @@ def test_recovered_failure(name, tmp_path):
 
     findings = run(cib, "cluster health").out
     assert REASON in findings
-    assert "wrong" not in findings
+    assert "CRITICAL" not in findings
     assert service(stage).state == "troubled"
     assert_error_output_is_shown(cib)
 
@@ -190,5 +190,5 @@ def test_dead_remote_node_is_not_online_while_members_try_to_connect(host, state
     assert service(stage).state == state
     assert "RemoteOFFLINE: [ r1 ]" in run(cib, "status").out
     findings = run(cib, "cluster health").out
-    assert "wrong  remote node r1" in findings
+    assert "CRITICAL     remote node r1" in findings
     assert "to remote node r1" in findings

@@ -86,14 +86,14 @@ def test_the_worst_scenario_is_listed_first_with_advice(pair):
     worst, untried, device = Forecaster(pair.copy(), Evidence(), NOW).forecast().losses
     assert (worst.title, worst.level, worst.down) == ("n2", "wrong", ["b"])
     assert [each.command for each in worst.remedies] == ["crm configure delete never"]
-    assert forecast_output.cells(untried, NOW)[:5] == ("n1", "risk", "a to n2", "about 0 s", "NEVER")
+    assert forecast_output.cells(untried, NOW)[:5] == ("n1", "warning", "a to n2", "about 0 s", "NEVER")
     assert (device.title, device.level) == ("device fence", "risk")
 
 
 def test_downtime_is_estimated_from_earlier_starts(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
     loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
-    assert forecast_output.cells(loss, NOW)[1:5] == ("well", "a to n2", "about 5 s", "2 h ago, in 3 s")
+    assert forecast_output.cells(loss, NOW)[1:5] == ("OK", "a to n2", "about 5 s", "2 h ago, in 3 s")
 
 
 def test_services_stay_down_if_their_node_has_no_fence_device(pair):

@@ -74,7 +74,7 @@ def simulate(session: ShellSession, arguments: list[str]) -> None:
         session.report(prediction_of(data, operations="actions" in arguments, scores=scores, utilization=utilization))
         return
     lines = plan_of(data)
-    if loops and not lines and session.out_stream.isatty():
+    if loops and not lines:
         lines = ["nothing would be done now, but a resource in an ordering loop cannot start again once it stops"]
     session.out("\n".join(lines) if lines else "nothing would be done")
     for word, more in (("actions", actions_of), ("scores", scores_of), ("utilization", capacities_of)):

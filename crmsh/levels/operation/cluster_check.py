@@ -25,8 +25,8 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     """Print one line for each check, with a remedy for each problem."""
     reject_on_remote_node("check")
     lines = check_nodes(session.backend)
-    shown = merge_equal(lines) if session.out_stream.isatty() else lines
-    session.report(CheckFindings(lines), finding_lines(shown, int(time.time()), for_people=session.out_stream.isatty()))
+    shown = merge_equal(lines)
+    session.report(CheckFindings(lines), finding_lines(shown, int(time.time())))
     count = sum(finding.level in (WRONG, RISK) for finding in shown)
     if count:
         raise CommandError("1 problem found" if count == 1 else f"{count} problems found")

@@ -58,19 +58,13 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     if named := [_online(forecaster, word) for word in arguments if word not in _FLAGS]:
         loss = forecaster.predict_node_loss(*dict.fromkeys(named))
         session.report(
-            loss,
-            json_text(loss)
-            if "--json" in arguments
-            else "\n".join(forecast_output.details(loss, now, for_people=session.out_stream.isatty())),
+            loss, json_text(loss) if "--json" in arguments else "\n".join(forecast_output.details(loss, now))
         )
         losses = [loss]
     else:
         forecast = forecaster.forecast(pairs=True if "--pairs" in arguments else None)
         session.report(
-            forecast,
-            json_text(forecast)
-            if "--json" in arguments
-            else "\n".join(forecast_output.table(forecast, for_people=session.out_stream.isatty())),
+            forecast, json_text(forecast) if "--json" in arguments else "\n".join(forecast_output.table(forecast))
         )
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):

@@ -59,9 +59,8 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     if any(word in _QUIET for word in arguments):
         found = [each for each in found if each.is_notable and each.code not in _TUNING]
     document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover, seen.replication)
-    if session.out_stream.isatty():  # Scripts count the lines, or search them for a node.
-        found = merge_equal(found)
-    lines = finding_lines(found, int(time.time()), for_people=session.out_stream.isatty())
+    found = merge_equal(found)
+    lines = finding_lines(found, int(time.time()))
     session.report(document, json_text(document) if "--json" in arguments else lines)
     if verdict := failure_summary(found):
         raise CommandError(verdict)

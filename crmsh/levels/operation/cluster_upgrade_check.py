@@ -19,8 +19,6 @@ def upgrade_check(session: ShellSession, arguments: list[str]) -> None:
     members = voters(session.backend.parsed())
     require_root()
     found = check_upgrade(members)
-    session.report(
-        UpgradeFindings(found), finding_lines(found, int(time.time()), for_people=session.out_stream.isatty())
-    )
+    session.report(UpgradeFindings(found), finding_lines(found, int(time.time())))
     if obstacles(found) or any(each.code == UNSUPPORTED for each in found):
         raise CommandError("the cluster is not ready for the upgrade")

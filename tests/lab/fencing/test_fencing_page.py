@@ -93,7 +93,7 @@ def test_manual_setup_with_levels_and_manual_confirmation(site: Site, bmcs: dict
     site.do(here(block("fencing.md", "## Fencing levels")))
     give_service(site)
     site.do(here(block("fencing.md", "To check a single device")))
-    assert "wrong" not in site.do("crm cluster health")
+    assert "CRITICAL" not in site.do("crm cluster health")
 
     # Its board goes dark with a node.
     lost = serves(site)
@@ -126,7 +126,7 @@ def test_health_reports_changed_bmc_password_and_its_advice_works(site: Site, bm
     bmcs["node2"].stop()
     bmcs["node2"].start(password="other")
     failed = (
-        r"^wrong  board is not running \(the next attempt .*\): its start failed on node1, node2: "
+        r"^CRITICAL     board is not running \(the next attempt .*\): its start failed on node1, node2: "
         r"(.*), most recently .*: run '(crm .*)'$"
     )
     told = tells(site, failed)

@@ -121,7 +121,7 @@ def test_redis_in_a_bundle_is_checked_from_a_node_that_hosts_no_replica(make_clu
     redis(primary, "set orders 3")
     assert "bytes behind the primary" in health()
     redis(standby, "client kill type master")
-    assert re.search(rf"wrong +cache is not replicated .*host {standby}.*link to the primary is down", health())
+    assert re.search(rf"CRITICAL +cache is not replicated .*host {standby}.*link to the primary is down", health())
     assert "NOT in sync" in crm(cluster, f"cluster drill {primary}")
     assert "is not in sync" in crm(cluster, f"cluster drill --move {primary} --force", code=1)
 

@@ -129,7 +129,7 @@ def test_health_names_each_fault_of_the_passive_node(site):
     for node, address in zip(BOARDS, reversed(BOARDS.values()), strict=True):
         script = f"#!/bin/sh\necho 'IP Address Source       : Static Address\nIP Address              : {address}'\n"
         site.do("touch /dev/ipmi0; install /dev/stdin /usr/local/bin/ipmitool", node, stdin=script)
-    assert "wrong  fence-node1 would reset node2 instead of node1" in problems(site)
+    assert "CRITICAL     fence-node1 would reset node2 instead of node1" in problems(site)
     site.everywhere("rm /dev/ipmi0 /usr/local/bin/ipmitool")
 
     # The verdict was true: node2 takes over, and the reset verifies the device.

@@ -72,7 +72,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # Left unmanaged, then dead.
     site.do("crm resource unmanage web; pkill -KILL -x apache2", "node1")
-    tells(site, r"^wrong .*apache")
+    tells(site, r"^CRITICAL .*apache")
     for advice in set(re.findall(r"crm resource manage \w+", site.ask("crm cluster health"))):
         assert advice == "crm resource manage web"
     site.do(f"{advice}; crm resource cleanup web")
@@ -80,7 +80,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # Started by hand on a second node.
     site.do("systemctl start apache2", "node2")
-    tells(site, r"^wrong  apache is running on node2 outside cluster control, .* on node1.*Stop the extra copy")
+    tells(site, r"^CRITICAL     apache is running on node2 outside cluster control, .* on node1.*Stop the extra copy")
     site.do("test ! -e /run/systemd/system/apache2.service.d; systemctl stop apache2", "node2")  # told, not touched
     assert "outside cluster control" not in site.ask("crm cluster health")
 
@@ -100,7 +100,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
     # An upgrade has renamed the unit: systemd makes one of the init script, which is active whatever happens.
     site.do("mv /lib/systemd/system/apache2.service /lib/systemd/system/httpd.service; systemctl daemon-reload")
     site.do("pkill -KILL -x apache2", "node1")
-    tells(site, r"^risk .*apache has failed on node1")
+    tells(site, r"^WARNING .*apache has failed on node1")
     is_served(site, "web", "node2")
     site.do("mv /lib/systemd/system/httpd.service /lib/systemd/system/apache2.service; systemctl daemon-reload")
     site.do("systemctl stop apache2; crm -w resource cleanup web")
@@ -112,7 +112,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # ha.cf is edited on one node.
     site.do("sed -i 's/^deadtime .*/deadtime 30/' /etc/ha.d/ha.cf", "node2")
-    tells(site, r"^(wrong|risk) .*deadtime.*node1")
+    tells(site, r"^(CRITICAL|WARNING) .*deadtime.*node1")
     assert "heartbeat restart" not in site.ask("crm cluster health")
     site.do("crm cluster copy /etc/ha.d/ha.cf node2", "node1")
 
@@ -135,7 +135,7 @@ def test_faults_of_a_database(site: Site) -> None:
         site.do(f"{line}; pkill -KILL -x postgres", site.wait_running("db"))
 
     def cleanup_advice(reason: str = "") -> str:
-        tells(site, rf"^wrong  db is not running.*{reason}.*crm resource (cleanup|failures) db")
+        tells(site, rf"^CRITICAL     db is not running.*{reason}.*crm resource (cleanup|failures) db")
         return tells(site, r"crm resource cleanup \w+", "crm resource failures db")[0]
 
     def mended(line: str, advice: str) -> None:
@@ -152,7 +152,7 @@ def test_faults_of_a_database(site: Site) -> None:
     # Its disk is full.
     dies_by(f"cat /dev/zero >{DATA}/filler || true")
     advice = cleanup_advice()
-    tells(site, rf"^wrong  {DATA} of \w+ on node\d is full")
+    tells(site, rf"^CRITICAL     {DATA} of \w+ on node\d is full")
     assert "kill -s 0" not in site.ask("crm cluster health")
     mended(f"rm {DATA}/filler", advice)
 
@@ -169,5 +169,5 @@ def test_faults_of_a_database(site: Site) -> None:
     site.do("crm resource param disk set device /dev/data/db")
     is_served(site, "database", node)
     site.do(f"crm node standby {node}")
-    tells(site, r"^wrong  disk .*/dev/data/db")
+    tells(site, r"^CRITICAL     disk .*/dev/data/db")
     assert site.lab.fencings == site.lab.double_mounts == []

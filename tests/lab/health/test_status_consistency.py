@@ -240,10 +240,10 @@ def test_health_reports_faults_that_monitors_cannot_detect(doors: Doors) -> None
     lab["node1"].run(["sh", "-c", "cat /dev/zero >/srv/data/filler"], check=False)
     lab["node2"].run(["sh", "-c", "sed 's/^.* node1 /192.0.2.9 node1 /' /etc/hosts >/run/h && cat /run/h >/etc/hosts"])
     health_has(
-        r"^wrong  the virtual IP 172.16.20.200 of vip on node1 is also used by another machine \(..:..:",
-        r"^wrong  mail is running on node2 outside cluster control, in addition to the cluster's instance on node1",
-        r"^wrong  /srv/data of data on node1 is full",
-        r"^risk   on node2, the name node1 resolves to 192.0.2.9",
+        r"^CRITICAL     the virtual IP 172.16.20.200 of vip on node1 is also used by another machine \(..:..:",
+        r"^CRITICAL +mail is running on node2 outside cluster control, in addition to the cluster's instance on node1",
+        r"^CRITICAL     /srv/data of data on node1 is full",
+        r"^WARNING      on node2, the name node1 resolves to 192.0.2.9",
     )
     assert lab["node2"].run(["test", "-e", "/run/mail"], check=False).returncode == 0, "it is told, and no more"
     lab["node2"].run(["rm", "/run/mail"])

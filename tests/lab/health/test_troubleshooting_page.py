@@ -33,7 +33,7 @@ def diagnose(site: PlainSite) -> None:
     # These commands report findings through their exit status, and a lab node has some, such as a single link.
     for example, expected in (
         (block("troubleshooting.md", "Start with these commands"), "Migration Summary"),
-        (block("health.md", "# Health checks and service status"), "well "),
+        (block("health.md", "# Health checks and service status"), "OK "),
         (block("drill.md", "## Running a drill"), "started there"),
     ):
         output = site.ask("\n".join(f"{command}\necho status $?" for command in example.commands))

@@ -72,7 +72,7 @@ def test_init_join_replace_readdress_and_remove_nodes() -> None:
         crm(first, "-w configure primitive page ocf:pacekeeper:Dummy")
         crm(third, invited(second, "cluster add node3"))
         assert is_online(first, "node1 node2 node3")
-        assert all(line.startswith("well ") for line in crm(third, "cluster check").splitlines())
+        assert all(line.startswith("OK ") for line in crm(third, "cluster check").splitlines())
 
         # A machine breaks, and a new one of its name takes its place.
         third.kill()

@@ -30,7 +30,7 @@ def sql(site: PlainSite, node: str, statements: str) -> str:
 
 def wait_in_sync(site: PlainSite, primary: str) -> None:
     site.says(f"crm_attribute -l reboot -n master-db -G -N {OTHER[primary]}", "value=100\n")
-    site.says("crm cluster health", f"well   db is replicated from {primary} to", "is synchronous")
+    site.says("crm cluster health", f"OK           db is replicated from {primary} to", "is synchronous")
 
 
 def wait_served(site: PlainSite) -> None:
@@ -51,7 +51,7 @@ def test_a_new_database_is_set_up_and_operated() -> None:
         site.do(block("postgresql.md", "Change settings and access rules"))
         site.says("crm cluster health", "lowered for role shop", "maintenance_work_mem (9MB on node1, the default on")
         site.do("crm resource param db merge settings 'lock_timeout=1h'")
-        site.says("crm cluster health", "restart pending", "well   db is replicated")
+        site.says("crm cluster health", "restart pending", "OK           db is replicated")
         site.do(block("postgresql.md", "of the primary, switch over:"))
         wait_in_sync(site, "node2")
         for node in site.names:
@@ -130,12 +130,12 @@ def test_backup_and_point_in_time_recovery() -> None:
         site.do(block("postgresql.md", "return the server to the cluster").replacing(VERSION))
         site.says("crm cluster health", "node1 was changed outside the cluster", "force-promote db node2")
         site.typed(block("postgresql.md", "choose the restored data").text, answers=["y"])
-        site.says("crm cluster health | grep ^wrong", "cloning is not possible: the old data also uses /srv/space")
+        site.says("crm cluster health | grep ^CRITICAL", "cloning is not possible: the old data also uses /srv/space")
         site.do(block("postgresql.md", "move its data away").replacing(VERSION), "node2")
         wait_in_sync(site, "node1")
         assert sql(site, "node2", "select count(*) from orders") == "2"
         site.do("cd /; runuser -u postgres -- pgbackrest --stanza=db backup")
-        assert "agent" not in site.ask("crm cluster health | grep ^risk")
+        assert "agent" not in site.ask("crm cluster health | grep ^WARNING")
 
 
 @pytest.mark.skipif(bool(NEEDS_NEWER), reason=NEEDS_NEWER)

@@ -72,7 +72,7 @@ def test_postgresql_keeps_all_rows_after_power_loss_and_reboot() -> None:
         site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])
         site.settle(OTHER[name])  # the agent writes to the directory until it is stopped
         health = site.ask("crm cluster health", OTHER[name])
-        assert "wrong  db has no working replica" in health
+        assert "CRITICAL     db has no working replica" in health
         assert f"Once a primary runs, rebuild {name}" in health
         rebuild = block("databases.md", "### Rebuilding a former primary").text
         assert site.ask(f"{rebuild}echo $?", OTHER[name]) == "1\n"  # It is harmless on the primary.
@@ -149,7 +149,7 @@ def fail_over(site: Site, primary: str) -> str:
 
 
 def is_ready(health: str) -> bool:
-    return "well   cache is replicated from" in health and "cannot be promoted yet" not in health
+    return "OK           cache is replicated from" in health and "cannot be promoted yet" not in health
 
 
 def write(site: Site, client: str, value: str) -> None:
@@ -195,7 +195,9 @@ def test_health_reports_broken_redis_replication_until_protected_mode_is_disable
     with redis_pair() as site:
         give_to_the_cluster(site)
         for name in site.names:
-            site.says("crm cluster health; echo ends with $?", "wrong  cache is not replicated", "ends with 1", on=name)
+            site.says(
+                "crm cluster health; echo ends with $?", "CRITICAL     cache is not replicated", "ends with 1", on=name
+            )
 
         site.everywhere(block("databases.md", "disable protected mode"))
         site.do("crm -w resource stop caches; crm resource cleanup caches; crm resource start caches")

@@ -6,7 +6,6 @@ from typing import get_args
 
 import pytest
 from lxml import etree
-from msgspec.structs import replace
 
 from cib.document import Document
 from crmsh.full_screen.dashboard import dashboard
@@ -15,8 +14,8 @@ from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import rows, service_rows
 from manage.frontend.view_models.services import service_table
-from manage.status.display_words import LEVELS, finding_lines, shown_service
-from manage.status.health_finding import RISK, WRONG, Finding
+from manage.status.display_words import LEVELS, finding_lines
+from manage.status.health_finding import UNSEEN, WRONG, Finding
 from manage.status.service_text import sentence
 from pengine.explain.availability_types import Condition
 from tests.transcripts.pengine.clusters import NOW, read
@@ -112,15 +111,9 @@ def test_the_sentence_names_the_node_of_an_unavailable_service(case, ending):
     assert sentence(service, NOW, UTC).endswith(ending)
 
 
-def test_an_unfinished_stop_is_not_shown_as_stopped_if_the_dc_is_older():
-    (service,) = snapshot_of(read(CASES["slow stop"][0]).root).brief_status.services
-    assert shown_service(replace(service, actual=None)).label == "unknown"
-
-
-def test_severities_are_words_for_people_and_keywords_for_scripts():
-    found = [Finding.of(WRONG, "nodes.offline", "a"), Finding.of(RISK, "nodes.standby", "b")]
-    assert finding_lines(found, NOW, for_people=True) == "CRITICAL  a\nWARNING   b"
-    assert finding_lines(found, NOW, for_people=False) == "wrong  a\nrisk   b"
+def test_a_line_begins_with_the_severity():
+    found = [Finding.of(WRONG, "nodes.offline", "a"), Finding.of(UNSEEN, "live.not-run", "b")]
+    assert finding_lines(found, NOW) == "CRITICAL     a\nNOT CHECKED  b"
 
 
 @pytest.mark.parametrize("word", get_args(Condition))

@@ -7,6 +7,7 @@ import time
 import pytest
 from msgspec.structs import replace
 
+from ipc.status_notices import OTHER, state_topic
 from manage.configuration.predicted_actions import inactive_reasons_of
 from manage.status.controller_status import ControllerStatus
 from manage.status.health import findings
@@ -148,7 +149,7 @@ def test_pending_action_is_reported_with_the_starts_that_it_blocks() -> None:
 
 def test_nodes_are_not_reported_as_lost_before_a_dc_is_elected() -> None:
     status = read_status(STATE.format(up="false", crmd="offline", join="down").encode())
-    ControllerStatus(["Waiting for the controller of alpha."], []).merge_into(status)
+    ControllerStatus(["Waiting for the controller of alpha."], [], topics=(OTHER,)).merge_into(status)
     sentences = [each.text for each in findings(status, [], [])]
     assert sentences[0] == "there is no DC: the cluster cannot manage resources, and their state is unknown"
     assert "Waiting for the controller of alpha." in sentences
@@ -216,7 +217,9 @@ def test_a_fenced_node_is_not_also_reported_as_awaiting_fencing() -> None:
     status = read_status(TWO_NODES.encode())
     done = next(each for each in FencingState if each.succeeded)
     record = FencingView("beta", "reboot", done, "alpha", "alpha", "crmd", "power", "", int(time.time()))
-    ControllerStatus(["node beta must be fenced: it is lost"], [record]).merge_into(status)
+    ControllerStatus(["node beta must be fenced: it is lost"], [record], topics=(state_topic("beta"),)).merge_into(
+        status
+    )
     assert [each.code for each in findings(status, [], []) if "fenced" in each.text] == ["nodes.fenced"]
 
 

@@ -33,7 +33,7 @@ def file_problem(node: str, line: str = "auto_failback is not set", level: str =
 def test_the_same_warning_from_each_node_is_one_line() -> None:
     (merged,) = merge_equal(map(file_problem, ("n1", "n2", "n3")))
     assert merged.line(0) == (
-        "risk   a configuration file on n1, n2 and n3 has a problem: auto_failback is not set. "
+        "WARNING      a configuration file on n1, n2 and n3 has a problem: auto_failback is not set. "
         "Check: run 'heartbeat check' on n1, n2, n3"
     )
 
@@ -55,9 +55,9 @@ def test_a_background_result_names_the_command_that_shows_its_details() -> None:
     )
 
 
-def test_pipes_and_json_keep_one_finding_for_each_resource(tmp_path: Path) -> None:
+def test_text_merges_findings_and_json_keeps_one_for_each_resource(tmp_path: Path) -> None:
     cib = tmp_path / "cib.xml"
     cib.write_bytes(etree.tostring(read(TWO_UNMANAGED).root))
-    assert sum("is unmanaged" in line for line in run(cib, "cluster health").out.splitlines()) == 2
+    assert "WARNING      vip and web are unmanaged" in run(cib, "cluster health").out
     found = json.loads(run(cib, "cluster health --json").out)["findings"]
     assert [each["resources"] for each in found if each["code"] == "resources.unmanaged"] == [["vip"], ["web"]]

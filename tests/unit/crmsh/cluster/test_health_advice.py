@@ -95,4 +95,4 @@ def test_the_help_of_clearstate_warns_of_data_corruption(cib: Path) -> None:
 )
 def test_a_move_or_ban_is_described_by_its_effect(cib: Path, command: str, text: str) -> None:
     assert not run(cib, command, force=True).failed
-    assert f"risk   {text}" in run(cib, "cluster health").out
+    assert f"WARNING      {text}" in run(cib, "cluster health").out

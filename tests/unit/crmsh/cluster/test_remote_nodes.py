@@ -129,7 +129,7 @@ def test_absent_remote_node_is_shown_offline_with_a_reason(cib: Path) -> None:
     cib.write_text(cluster(ABSENT))
     assert f"RemoteNode db7: OFFLINE ({WHY})\n" in run(cib, "status").out
     (told,) = [line for line in run(cib, "cluster health").out.splitlines() if "db7" in line]
-    assert told.startswith(f"wrong  remote node db7 is offline: {WHY}")
+    assert told.startswith(f"CRITICAL     remote node db7 is offline: {WHY}")
     assert run(cib, "explain db7").out.startswith(f"db7 is stopped because db7 is offline: {WHY}")
     assert f"Not usable: db7 is offline: {WHY}" in run(cib, "explain web").out
 

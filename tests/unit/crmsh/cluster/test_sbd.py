@@ -240,7 +240,7 @@ def test_agent_timeout_covers_msgwait(root: Path) -> None:
         assert (ran.failed, "'crm resource param kill set power_timeout 36'" in ran.err) == (failed, True)
     run(root / "cib.xml", "resource param kill delete power_timeout")
     ran = run(root / "cib.xml", "sbd status")
-    assert (ran.failed, "version, fence device 'kill' times out after only 30 s" in ran.err) == (False, True)
+    assert (ran.failed, "times out" in ran.err) == (False, False)
 
 
 def test_wizard_reads_msgwait_from_the_disk(root: Path) -> None:

@@ -107,20 +107,21 @@ def test_trace_adds_an_operation_parameter_and_untrace_removes_it(cib: Path) -> 
 def test_health_lists_problems_and_remedies_by_severity(cib: Path) -> None:
     ran = run(cib, "cluster health")
     assert re.sub(", for .* now", "", ran.out).splitlines() == [
-        "wrong  node beta is offline. Start the cluster software: run 'crm cluster start beta' on beta",
-        "wrong  site is down and is being restarted on alpha: monitor of vip failed on alpha: the address is gone",
-        "wrong  db is being probed on alpha and will then be started on alpha",
-        "risk   vip has failed on alpha (monitor: the address is gone). "
+        "CRITICAL     node beta is offline. Start the cluster software: run 'crm cluster start beta' on beta",
+        "CRITICAL     site is down and is being restarted on alpha: "
+        "monitor of vip failed on alpha: the address is gone",
+        "CRITICAL     db is being probed on alpha and will then be started on alpha",
+        "WARNING      vip has failed on alpha (monitor: the address is gone). "
         "Show the error output: run 'crm resource failures vip'",
-        "risk   fencing is disabled: a node or network failure can cause split brain and corrupt shared data. "
+        "WARNING      fencing is disabled: a node or network failure can cause split brain and corrupt shared data. "
         "Configure a fencing device: run 'crm cluster fence-setup'",
-        "risk   web is not monitored: the cluster will not notice a failure. "
+        "WARNING      web is not monitored: the cluster will not notice a failure. "
         "Add a monitor: run 'crm configure monitor web 30s'",
-        "?      the checks on the nodes were not run: the input is a CIB file, not a running cluster",
-        "well   the partition has quorum",
-        "well   the configuration is valid",
-        "well   no move or ban restricts a resource",
-        "well   the optional recovery policy is not enabled (rsc_defaults has no migration-threshold or "
+        "NOT CHECKED  the checks on the nodes were not run: the input is a CIB file, not a running cluster",
+        "OK           the partition has quorum",
+        "OK           the configuration is valid",
+        "OK           no move or ban restricts a resource",
+        "OK           the optional recovery policy is not enabled (rsc_defaults has no migration-threshold or "
         "start-retry-delay). Move services that keep crashing, and retry those that failed everywhere: "
         "run 'crm configure rsc_defaults resource-stickiness=1 migration-threshold=3 start-retry-delay=5s'",
     ]
