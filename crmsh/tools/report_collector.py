@@ -26,6 +26,7 @@ from heartbeat.config.corosync_conf import readable
 from host.corosync import local_corosync, log_reading
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
+from ipc.version import VERSION
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import packed, read_at_most
 from manage.history.log_entry import TimestampParser
@@ -34,7 +35,6 @@ from manage.history.log_line_splitting import read_lines
 from manage.history.log_locations import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
 from manage.history.scheduler_inputs import saved_inputs
 from manage.report import agent_traces
-from manage.report.remote_collection import VERSION_FILE, VERSION_LINE
 from manage.report.report_options import ReportRequest
 from manage.report.secret_masking import Masking
 from manage.text_diff import configuration_text
@@ -97,7 +97,7 @@ class NodeCollector:
                 self._copy(Path(name), f"crm.conf.d{os.path.abspath(name)}", self._masking.text)
         if local_corosync.is_engine():
             self._corosync()
-        self._write(VERSION_FILE, _versions())
+        self._write("versions.txt", _versions())
         self._write("system.txt", "".join(self._masking.text(_command_output(command)) for command in COMMANDS))
         if self._request.messages:
             self._system_log()
@@ -304,7 +304,7 @@ def _decoded(data: bytes) -> str:
 
 def _versions() -> str:
     system = os.uname()
-    lines = [VERSION_LINE, f"Python {sys.version.split()[0]}", f"{system.sysname} {system.release}"]
+    lines = [f"Pacekeeper {VERSION}", f"Python {sys.version.split()[0]}", f"{system.sysname} {system.release}"]
     try:
         with open("/etc/os-release", encoding="utf-8") as file:
             lines += [line.partition("=")[2].strip().strip('"') for line in file if line.startswith("PRETTY_NAME=")]

@@ -379,11 +379,7 @@ def _clean_up(call: ToolCall) -> int:
     target = "" if target in ("*", "all") else target
     if not call.given.has("quiet"):
         call.print_text(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
-    left = open_backend().client().clean_fence_history(target)
-    if any(record.state.is_over for record in left):
-        raise Failure(
-            exit_codes.ERROR, "this node's controller is an older release that cannot clear the fencing history"
-        )
+    open_backend().client().clean_fence_history(target)
     return exit_codes.OK
 
 

@@ -36,7 +36,7 @@ from manage.actions import rolling_restart_record
 from manage.cib_backend import Backend
 
 PREFIX = "membership-lock-"
-"""The start of a claim's attribute name, which released versions use too. The value is `[ORIGIN@]TIME PURPOSE`."""
+"""The start of a claim's attribute name, which 1.2 uses too. The value is `[ORIGIN@]TIME PURPOSE`."""
 RENEW_S = 5.0
 STALE_S = 60.0
 """A claim that stays unchanged for this long is abandoned. A renewal can wait 30 seconds for a new DC."""

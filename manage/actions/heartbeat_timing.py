@@ -39,24 +39,19 @@ class Proposal(Struct, frozen=True):
 def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
     """Return each member's heartbeat timing data, and the names of the offline nodes.
 
-    Raises ClientError if a member's software version is too old.
+    Raises ClientError if a member does not report its timing.
     """
     answer = client.change_files(None, trial=True)
     reported = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
     if unable := [name for name, times in reported.items() if times is None]:
-        text = (
-            f"the Pacekeeper version on {', '.join(unable)} or on the DC does not support measuring or "
-            "changing heartbeat timing"
-        )
-        raise ClientError(exit_codes.UNAVAILABLE, text, ("upgrade all nodes and restart them one at a time",))
+        raise ClientError(exit_codes.UNAVAILABLE, f"cannot read the heartbeat timing of {', '.join(unable)}")
     return {name: times for name, times in reported.items() if times is not None}, answer.off
 
 
 def measure(client: Client, *, on: bool) -> None:
     """Start measuring daemon stalls and network round-trip times on all members.
 
-    If `on` is false, stop measuring and discard the results. Older releases do not support this request, so first call
-    `times_of`, which fails if any member is too old. Raises ClientError.
+    If `on` is false, stop measuring and discard the results. Raises ClientError.
     """
     _require_success(client.change_files(MeasureTimes(on)))
 

@@ -22,9 +22,7 @@ from manage.status.queries import active_nodes
 def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:
     """Run a read-only health check on a node, and return its output.
 
-    `topic` selects the check; see `crmd.daemon.health_inspection_runner`. Members on older releases ignore `topic` and
-    always run the general node checks (`surroundings`), so the caller must verify that the output is of the expected
-    kind. Raises ClientError.
+    `topic` selects the check; see `crmd.daemon.health_inspection_runner`. Raises ClientError.
     """
     machine = next((each for each in joined_machines(document) if each.name == node), None)
     if machine is None:

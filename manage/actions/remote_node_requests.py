@@ -70,9 +70,7 @@ def ask_machine(
             while (remaining_s := deadline - time.monotonic()) > 0:
                 tls.settimeout(remaining_s)
                 if not (data := tls.recv(_ANSWER_BYTES_MAX)):
-                    raise NoAnswer(
-                        "the node closed the connection without replying: it is shutting down or runs an older version"
-                    )
+                    raise NoAnswer("the node closed the connection without replying: it may be shutting down")
                 for payload in frames.feed(data):
                     answer: Answer = msgpack_decoder(expected)(payload)
                     return answer

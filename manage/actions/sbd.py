@@ -26,7 +26,7 @@ TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
 DEFAULTS = {"watchdog": 5, "allocate": 2, "loop": 1, "msgwait": 10}
 """The default timeouts of `sbd create`, in seconds."""
 POWER_TIMEOUT_S = 30
-"""The timeout of fence_sbd when it receives no power_timeout, as on nodes that run an older version."""
+"""The timeout of fence_sbd when it receives no power_timeout."""
 PACKAGES = ("sbd", "fence-agents-sbd")
 _TIMEOUT_S = 120.0
 _START_S_MAX = 900.0

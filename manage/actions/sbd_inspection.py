@@ -53,7 +53,7 @@ def named_disks(*devices: Device) -> list[str]:
 
 
 def read_disks(document: Document, daemons: Sequence[SbdDaemon]) -> list[SbdNode]:
-    """Read the disks with commands, which also reach stopped nodes and older versions. Raises Failure."""
+    """Read the disks with commands, which also reach stopped nodes. Raises Failure."""
     named = named_disks(*enabled_devices(document))
 
     def read(daemon: SbdDaemon) -> SbdNode:
@@ -82,7 +82,7 @@ def _inspect(named: list[str], node: str) -> SbdNode:
     except ClientError as error:
         problem = "only root can check sbd" if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text
     except msgspec.MsgspecError:
-        problem = "the node's version does not support this check"
+        problem = "the node sent an invalid answer"
     return SbdNode(SbdDaemon(node, problem=problem))
 
 

@@ -57,7 +57,7 @@ def known_to_cluster(client: Client) -> dict[str, str]:
 def _query(node: str) -> dict[str, str]:
     """Ask a cluster member for its permanent IP addresses.
 
-    The result is empty if the member runs an older version or rejects this user's commands.
+    The result is empty if the member is unreachable or rejects this user's commands.
     """
     output = io.BytesIO()
     try:

@@ -108,8 +108,8 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
     starts = tuple(each for each in told if isinstance(each, Starts))
     checks = tuple(each for each in told if isinstance(each, FencingChecked))
     found = Evidence(starts, checks, tuple(fencing_views(fencings)), messaging, messaging.deadtime_ms)
-    with suppress(ClientError), Client.connect() as own:  # An older controller may close the connection.
-        found = with_disks(found, own.disks())
+    with suppress(ClientError):
+        found = with_disks(found, client.disks())
     if replication:
         found = with_readings(found, backend.parsed())
     return found if names_server() else with_ha_cf(found)

@@ -158,7 +158,7 @@ class PostgresState(Struct, frozen=True):
     waiting: frozenset[int] = frozenset()
     """An identifier for each commit that waited for a standby throughout the query."""
     details: PostgresDetails | None = None
-    """None if the user is not a superuser, or if the node has an earlier release."""
+    """None if the user is not a superuser."""
 
     @property
     def lacks_standbys(self) -> bool:

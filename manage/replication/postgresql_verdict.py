@@ -97,7 +97,7 @@ def judge_primary(state: PostgresState | None) -> Verdict:
 def judge_standby(instance: Instance, state: PostgresState | None, primary: PostgresState | None) -> Verdict | None:
     """Return the state of an unpromoted instance, or None if there is no evidence.
 
-    A state is None if it could not be requested, as for a CIB file or a node with an earlier release.
+    A state is None if it could not be requested, as for a CIB file.
     """
     report = parse_report(instance.attributes.get(report_name(instance.resource), ""))
     if instance.agent == POSTGRESQL and report is not None and report.is_repair_blocked:

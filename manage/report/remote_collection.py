@@ -2,37 +2,25 @@
 
 from __future__ import annotations
 
-import json
-import os
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from ipc.version import VERSION
 from manage.actions.run_on_nodes import ClusterTransportUnavailable, over_ssh, through_cluster
-from manage.common.compression import packed as compress
-from manage.common.compression import unpacked
 from manage.common.durations import human_duration
 from manage.common.ssh_policy import ssh_refusal
-from manage.history.log_locations import INCIDENTS, INPUTS, VERSIONS, unpack
-from manage.report.agent_traces import IN_REPORT
+from manage.history.log_locations import unpack
 from manage.report.report_options import ReportRequest
-from manage.report.secret_masking import RAW, Masking
-from manage.text_diff import configuration_text
 
 PROBLEMS = "problems.txt"
 """The file in which a node lists the items that it could not collect."""
-VERSION_FILE = "versions.txt"
-VERSION_LINE = f"Pacekeeper {VERSION}"
-"""The first line of that file on a node that runs this version."""
 NODE_S_MAX = 600
 """The timeout for collecting one node's data. A slower node is omitted from the report."""
 
@@ -76,7 +64,7 @@ def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
         with packed.open("wb") as file:
             code, said = _stream(node, request, file)
         if code == 0:
-            return [f"{node}: {problem}" for problem in _unpack_node_archive(packed, into / node, request)]
+            return [f"{node}: {problem}" for problem in _unpack_node_archive(packed, into / node)]
         why = (said.strip().splitlines() or [f"the command exited with status {code}"])[-1]
     except subprocess.TimeoutExpired:
         why = f"timed out after {NODE_S_MAX} s"
@@ -108,55 +96,21 @@ def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str
     return done.returncode, done.stderr.decode(errors="replace")
 
 
-def _unpack_node_archive(packed: Path, part: Path, request: ReportRequest) -> list[str]:
+def _unpack_node_archive(packed: Path, part: Path) -> list[str]:
     """Unpack a node's archive into the directory `part`, and return the problems that the node reported."""
     with tempfile.TemporaryDirectory(dir=part.parent, prefix=".part-") as place:
         unpack(packed, Path(place))
         sent = next(Path(place).iterdir(), None)
         if sent is None or not sent.is_dir():
             raise Failure(exit_codes.DATA_ERROR, "the node did not send a valid report archive")
-        if _version_line(sent) != VERSION_LINE:
-            _mask_again(sent, Masking(request.patterns))
         sent.replace(part)
     told = part / PROBLEMS
     return told.read_text(encoding="utf-8").splitlines() if told.is_file() else []
 
 
-def _version_line(part: Path) -> str:
-    path = part / VERSION_FILE
-    return path.read_text(encoding="utf-8", errors="replace").partition("\n")[0] if path.is_file() else ""
-
-
-def _mask_again(part: Path, masking: Masking) -> None:
-    """Mask the files from a node that runs another version, because older releases recognise fewer secrets."""
-    files = [path for path in part.rglob("*") if path.is_file()]
-    cibs = {part / "cib.xml", *part.glob(f"{VERSIONS}/*"), *part.glob(f"{INPUTS}/*")}
-    for path in sorted(files, key=lambda path: path not in cibs):
-        stat, data = path.stat(), unpacked(path.read_bytes(), path.name)
-        if path in cibs:
-            data = masking.document(data)
-        elif path == part / "configuration.txt":
-            data = configuration_text((part / "cib.xml").read_bytes()).encode()
-        elif path == part / INCIDENTS:
-            data = json.dumps(json.loads(data, object_hook=partial(_masked_values, masking))).encode()
-        else:
-            text = data.decode(errors="surrogateescape")
-            is_trace = path.is_relative_to(part / IN_REPORT)
-            text = masking.trace(text) if is_trace else "\n".join(map(masking.text, text.split("\n")))
-            data = text.encode(errors="surrogateescape")
-        path.write_bytes(compress(data, path.name))
-        os.utime(path, (stat.st_atime, stat.st_mtime))
-
-
-def _masked_values(masking: Masking, fields: dict[str, object]) -> dict[str, object]:
-    return {name: masking.text(value) if isinstance(value, str) else value for name, value in fields.items()}
-
-
 def _command(request: ReportRequest) -> list[str]:
     command = ["crm", "report", "--stream", "-f", f"@{request.since}", "-t", f"@{request.until}"]
-    # Older releases do not understand the suffix, so also send each pattern without it.
-    patterns = (*request.patterns, *(each.removesuffix(RAW) for each in request.patterns if each.endswith(RAW)))
-    for option, values in (("-p", patterns), ("-E", request.extra_logs), ("-l", (request.log,))):
+    for option, values in (("-p", request.patterns), ("-E", request.extra_logs), ("-l", (request.log,))):
         for value in values:
             command += [option, value] if value else []
     if not request.messages:

@@ -20,7 +20,7 @@ _SWITCHES = {
 }
 """For each boolean attribute, the labels for enabling and disabling it.
 
-The console compares these labels with those from other nodes, which may run an older version, so they must not change.
+The console compares these labels with those from other nodes, which may run 1.2, so they must not change.
 """
 _SWITCH_PHRASES = {
     "standby": ("put {} in standby", "took {} out of standby"),

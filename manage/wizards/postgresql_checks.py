@@ -105,7 +105,7 @@ def _ask(copy: WorkingCopy, query: PreflightQuery) -> Preflight | ClientError:
     except ClientError as error:
         return ClientError(exit_codes.ERROR, error.text)
     except msgspec.MsgspecError:
-        return ClientError(exit_codes.UNAVAILABLE, "it has an older version of Pacekeeper. Upgrade it first")
+        return ClientError(exit_codes.UNAVAILABLE, "it sent an invalid answer")
 
 
 def _parameters(copy: WorkingCopy, resource: str) -> dict[str, str]:

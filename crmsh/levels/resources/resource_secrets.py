@@ -134,8 +134,8 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
         session.info(
             "each node now removes the plain-text value from its archived configurations. To remove it "
             f"from {run}/lrmd too, run 'crm resource restart {name}' and 'crm resource refresh {name}'. "
-            "Change the password if others could read saved files, backups or nodes running version "
-            "0.1.0, because these may still contain it (see 'crm help secrets')"
+            "Change the password if others could read saved files or backups, because these may still contain it "
+            "(see 'crm help secrets')"
         )
 
 

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import ast
-import bz2
 import io
-import json
 import os
 import re
 import subprocess
@@ -110,38 +108,6 @@ cd {Path(__file__).parents[4]} && eval "exec {sys.executable} -m crmsh.shell.${{
     assert "cannot collect data from beta" in analysis
     assert "Lines that match the search pattern (1):\n  2026-03-01 10:00:10 alpha: db: start failed (1)" in analysis
     assert sorted(path.name for path in (tmp_path / "outage").iterdir()) == ["alpha", "analysis.txt"]
-
-
-def test_data_from_an_older_release_is_masked_by_the_collecting_node(cib, tmp_path, monkeypatch):
-    hook = f"https://bot:{SECRET}@chat.example/hooks/{SECRET}"
-    alerts = f'<alerts><alert id="a" path="/bin/true"><recipient id="r" value="{hook}"/></alert></alerts>'
-    xml = TWO_NODES.replace("</configuration>", f"{alerts}</configuration>").encode()
-    files = {
-        "versions.txt": b"Pacekeeper 1.1.0\n",
-        "cib.xml": xml,
-        "cib/cib-1.raw": xml,
-        "pengine/pe-input-1.bz2": bz2.compress(xml),
-        "configuration.txt": f'alert a /bin/true to "{hook}"\n'.encode(),
-        "ha-log.txt": f"alert to {hook} failed\nagent said: token={SECRET}\n".encode(),
-        "incidents.json": json.dumps({"incidents": [{"text": f'token="{SECRET}"'}]}).encode(),
-    }
-
-    def stream(node, request, file):
-        with tarfile.open(fileobj=file, mode="w") as archive:
-            for name, data in files.items():
-                entry = tarfile.TarInfo(f"{node}/{name}")
-                entry.size, entry.mtime = len(data), BEGAN
-                archive.addfile(entry, io.BytesIO(data))
-        return 0, ""
-
-    monkeypatch.setattr("manage.report.remote_collection._stream", stream)
-    run(cib, f"report -d -M -n beta {FRAME} {tmp_path}/outage")
-    for name in files:
-        path = tmp_path / "outage/beta" / name
-        data = bz2.decompress(path.read_bytes()) if name.endswith(".bz2") else path.read_bytes()
-        assert (SECRET.encode() in data, b"******" in data) == (False, name != "versions.txt"), name
-        assert path.stat().st_mtime == BEGAN
-    assert json.loads((tmp_path / "outage/beta/incidents.json").read_text())["incidents"]
 
 
 def test_crmsh_5_finds_its_archive_and_the_version_on_a_line_of_its_own(cib: Path, tmp_path: Path) -> None:
