@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 import stat
-import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -20,6 +19,7 @@ from cib.disk.archived_versions import ARCHIVE
 from console.privileged.cluster_list_file import FILE as CLUSTERS
 from console.privileged.cluster_list_file import other_clusters
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.programs import ProgramError, run_program
 from manage.history.log_locations import INPUTS, log_of
 
 LIST = "list"
@@ -87,9 +87,9 @@ class RootFiles:
         read_at, said = self._said
         if time.monotonic() - read_at > JOURNAL_HOLDS_S:
             try:
-                said = _journal_lines()
-            except OSError as error:
-                raise NoSuchFile(f"cannot read the journal: {error.strerror}") from None
+                said = run_program(_JOURNAL_COMMAND, timeout_s=JOURNAL_ANSWER_S_MAX).raw_output
+            except ProgramError as error:
+                raise NoSuchFile(f"cannot read the journal: {next(iter(error.details), error.text)}") from None
             self._said = time.monotonic(), said
         return in_memory(said)
 
@@ -151,19 +151,4 @@ _UNIT = "pacekeeper-console.service"
 JOURNAL_LINES_MAX = 20_000
 """The number of most recent journal lines to read."""
 JOURNAL_ANSWER_S_MAX = 5.0
-
-
-def _journal_lines() -> bytes:
-    """Return the console's journal lines with timestamps. Raise OSError if journalctl fails or times out."""
-    command = ["journalctl", "--quiet", "--no-pager", "-o", "short-iso-precise"]
-    command += ["-n", str(JOURNAL_LINES_MAX), "-u", _UNIT]
-    try:
-        done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, timeout=JOURNAL_ANSWER_S_MAX, check=False
-        )
-    except subprocess.TimeoutExpired:
-        raise TimeoutError(0, f"journalctl did not answer within {JOURNAL_ANSWER_S_MAX:g} s") from None
-    if done.returncode:
-        said = done.stderr.decode(errors="replace").strip().partition("\n")[0]
-        raise OSError(0, said or f"journalctl exited with status {done.returncode}")
-    return done.stdout
+_JOURNAL_COMMAND = f"journalctl --quiet --no-pager -o short-iso-precise -n {JOURNAL_LINES_MAX} -u {_UNIT}".split()

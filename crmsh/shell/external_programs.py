@@ -13,6 +13,7 @@ from contextlib import suppress
 
 from crmsh.shell.signal_exit import deferred_exit
 from ipc import exit_codes
+from ipc.system.programs import ProgramNotFound, run_program
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 
@@ -94,14 +95,11 @@ def draw(graph: str, name: str, form: str = "") -> None:
         write_atomically(name, graph.encode())
         return
     try:
-        done = subprocess.run(["dot", f"-T{form}"], input=graph.encode(), capture_output=True, check=False)
-    except OSError:
+        done = run_program(["dot", f"-T{form}"], stdin=graph.encode())
+    except ProgramNotFound:
         text = (
             f"rendering {form} requires the program dot: install the package graphviz, or save the graph "
             f"in the format '{TEXT}' and render it elsewhere with: dot -T{form} FILE"
         )
         raise Failure(exit_codes.NOT_INSTALLED, text) from None
-    if done.returncode:
-        said = done.stderr.decode(errors="replace").strip().splitlines()
-        raise Failure(exit_codes.ERROR, f"Graphviz could not draw {name}", tuple(said))
-    write_atomically(name, done.stdout)
+    write_atomically(name, done.raw_output)

@@ -25,6 +25,7 @@ from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
 from host.corosync import local_corosync, log_reading
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.programs import ProgramError, run_program
 from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.cib_backend import Backend, BackendError
@@ -316,10 +317,7 @@ def _versions() -> str:
 def _command_output(command: str) -> str:
     """Run a command and return its output, headed by the command line."""
     try:
-        done = subprocess.run(
-            command.split(), stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",
-            timeout=COMMAND_S_MAX, check=False,
-        )  # fmt: skip
-    except (OSError, subprocess.TimeoutExpired) as error:
+        done = run_program(command.split(), check=False, timeout_s=COMMAND_S_MAX)
+    except ProgramError as error:
         return f"# {command}\n{error}\n\n"
-    return f"# {command}\n{done.stdout}{done.stderr}\n"
+    return f"# {command}\n{done.output}{done.errors}\n"

@@ -8,7 +8,6 @@ from __future__ import annotations
 import io
 import os
 import shlex
-import subprocess
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import BinaryIO
@@ -24,6 +23,7 @@ from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.system.programs import ProgramNotFound, ProgramTimeout, run_program
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.ssh_policy import ssh_refusal
@@ -231,10 +231,9 @@ def run_process(node: str, command: Sequence[str], timeout_s: float, given: byte
     if is_ssh and (refusal := ssh_refusal()):
         return NodeResult(node, _REFUSED, "", refusal, reached=False)
     try:
-        done = subprocess.run(command, input=given, capture_output=True, timeout=timeout_s, check=False)
-    except FileNotFoundError as error:
-        return NodeResult(node, _REFUSED, "", f"{error.filename} is not installed here", reached=False)
-    except subprocess.TimeoutExpired:
+        done = run_program(command, check=False, timeout_s=timeout_s, stdin=given)
+    except ProgramTimeout:  # Its message would quote the whole script.
         return NodeResult(node, _REFUSED, "", f"no answer within {timeout_s:.0f} s", reached=False)
-    out, err = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
-    return NodeResult(node, done.returncode, out, err, reached=not is_ssh or done.returncode != _REFUSED)
+    except ProgramNotFound:
+        return NodeResult(node, _REFUSED, "", f"{command[0]} is not installed here", reached=False)
+    return NodeResult(node, done.code, done.output, done.errors, reached=not is_ssh or done.code != _REFUSED)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import PurePosixPath
 
 from cib.tree.xml import Element, to_line
 from cib.values.validation_reports import Report
+from ipc.system.programs import ProgramError, run_program
 
 NEEDED = ("grep", "awk", "ps", "cat")
 """The programs that agents need in addition to `sh`."""
@@ -50,9 +50,9 @@ def _missing(runtime: str, image: str) -> list[str]:
     options = ["--rm", "--pull=never", "--network=none", "--entrypoint=/bin/sh"]
     command = [runtime, "run", *options, "--", image, "-c", _CHECK_SCRIPT, "sh", *NEEDED]
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=LIMIT_S, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+        done = run_program(command, check=False, timeout_s=LIMIT_S)
+    except ProgramError:
         return []
-    if done.returncode in _NOT_EXECUTED and b"/bin/sh" in done.stderr:
+    if done.code in _NOT_EXECUTED and "/bin/sh" in done.errors:
         return ["sh"]
-    return [name for name in NEEDED if name.encode() in done.stdout.split()]
+    return [name for name in NEEDED if name in done.output.split()]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ipc import exit_codes
+from ipc.system.programs import ProgramTimeout, run_program
 from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import ClusterTransportUnavailable, over_ssh, through_cluster
 from manage.common.durations import human_duration
@@ -66,7 +66,7 @@ def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
         if code == 0:
             return [f"{node}: {problem}" for problem in _unpack_node_archive(packed, into / node)]
         why = (said.strip().splitlines() or [f"the command exited with status {code}"])[-1]
-    except subprocess.TimeoutExpired:
+    except ProgramTimeout:
         why = f"timed out after {NODE_S_MAX} s"
     except (OSError, ValueError, Failure) as error:
         why = str(error)
@@ -89,11 +89,9 @@ def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str
             return ran.code, ran.err
     if refusal := ssh_refusal():
         return exit_codes.UNAVAILABLE, refusal
-    done = subprocess.run(
-        over_ssh(node, _command(request), request.user, request.ssh_options),
-        stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, timeout=NODE_S_MAX, check=False,
-    )  # fmt: skip
-    return done.returncode, done.stderr.decode(errors="replace")
+    command = over_ssh(node, _command(request), request.user, request.ssh_options)
+    done = run_program(command, check=False, timeout_s=NODE_S_MAX, stdout=file)
+    return done.code, done.errors
 
 
 def _unpack_node_archive(packed: Path, part: Path) -> list[str]:

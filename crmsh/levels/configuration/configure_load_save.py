@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
 from urllib.request import urlopen
 
@@ -13,6 +12,7 @@ from crmsh.levels.framework.json_documents import Text
 from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
 from ipc.files.limited_reading import read_limited
+from ipc.system.programs import run_program
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
@@ -174,15 +174,12 @@ def filter_objects(session: ShellSession, arguments: list[str]) -> None:
     """Pipe objects through a shell command and replace them with its output."""
     program, *terms = arguments
     before = _editable(session, terms)
-    done = subprocess.run(
-        program,
-        shell=True,
-        input=before,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if done.returncode:
-        raise CommandError(f"'{program}' failed with exit status {done.returncode}", tuple(done.stderr.splitlines()))
-    if done.stdout != before:
-        _apply_edited_text(session, terms, done.stdout)
+    done = run_program(["/bin/sh", "-c", program], check=False, stdin=before.encode())
+    if done.code:
+        raise CommandError(f"'{program}' failed with exit status {done.code}", tuple(done.errors.splitlines()))
+    try:
+        after = done.raw_output.decode().replace("\r\n", "\n")
+    except UnicodeDecodeError:
+        raise CommandError(f"the output of '{program}' is not valid UTF-8") from None
+    if after != before:
+        _apply_edited_text(session, terms, after)

@@ -169,6 +169,13 @@ def test_filter_can_reorder_members(cib: Path) -> None:
     assert ran.out == "group other vip\ngroup site db web\n"
 
 
+def test_filter_output_that_is_not_utf_8_changes_nothing(cib: Path) -> None:
+    before = cib.read_text()
+    ran = run(cib, "configure filter 'tr 2 \\\\351' vip")
+    assert "is not valid UTF-8" in ran.err
+    assert cib.read_text() == before
+
+
 def test_show_of_an_unknown_id_suggests_a_known_one(cib: Path) -> None:
     ran = run(cib, "configure show vipp")
     assert ran.out == ""
