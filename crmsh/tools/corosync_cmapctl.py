@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Callable
 from itertools import pairwise
 from typing import NamedTuple
@@ -13,13 +12,14 @@ from crmsh.tools.corosync_emulation import POLL_S, StackSnapshot, changes, query
 from crmsh.tools.corosync_passthrough import exec_real_tool
 from host.health.link_status import votes_needed
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
 
 _ONLY_READ = "the cmap keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
-_UNBLOCK_POLLS = 10
+_UNBLOCK_S = 5
 """How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
 TOOL = Tool(
     "corosync-cmapctl",
@@ -106,12 +106,9 @@ def _unblock(words: list[str]) -> int:
     """
     if words != _UNBLOCK:
         raise Failure(exit_codes.UNIMPLEMENTED, f"option --set: {_ONLY_READ}")
-    for _ in range(_UNBLOCK_POLLS):
-        seen = query_stack()
-        if not _waits(seen):
-            return exit_codes.OK
-        time.sleep(POLL_S)
-    raise Failure(exit_codes.ERROR, seen.status.quorum.why)
+    if not wait_for(lambda: not _waits(query_stack()), _UNBLOCK_S, POLL_S):
+        raise Failure(exit_codes.ERROR, query_stack().status.quorum.why)
+    return exit_codes.OK
 
 
 def _waits(seen: StackSnapshot) -> bool:

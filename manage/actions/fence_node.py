@@ -8,6 +8,7 @@ from collections.abc import Callable
 from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend
 from stonith.device import FenceAction
@@ -47,7 +48,8 @@ def _result_from_history(
 
     Only a new, successful entry confirms the fencing. Raises ClientError.
     """
-    for _ in range(int(_OUTCOME_S / _POLL_S)):
+
+    def result() -> str:
         records = [each for each in client.fence_history(target) if each.action == action and each not in earlier]
         if done := next((each for each in records if each.state.succeeded and each.completed_at >= since), None):
             return f"{target} was fenced ({action}) by {done.device}"
@@ -55,7 +57,10 @@ def _result_from_history(
         failed = next((each for each in records if each.state.failed and each.origin != target), None)
         if failed is not None and all(each.state.is_over for each in records):
             raise ClientError(exit_codes.ERROR, f"{target} could not be fenced: {failed.reason}")
-        time.sleep(_POLL_S)
+        return ""
+
+    if confirmed := wait_for(result, _OUTCOME_S, _POLL_S):
+        return confirmed
     text = f"The DC was lost before it replied, and it is unknown whether {target} was fenced"
     raise ClientError(exit_codes.NO_SUCH, text, (f"Check the result with: stonith_admin --history {target}",))
 
@@ -69,17 +74,8 @@ def fence_now(backend: Backend, target: str, wait_until_idle: Callable[[], None]
     except ClientError as error:
         raise ActionError(error.rc, error.text, error.details) from error
     if target in before.members:
-        _wait_for_another_view(client, before.view)
+        # Recovery begins only when the membership changes. Until then, the cluster appears to be idle.
+        wait_for(lambda: client.state().view != before.view, _NOTICED_S, _POLL_S)
     if target == before.dc:
         wait_until_idle()  # The callers' next requests need the new DC.
     return result
-
-
-def _wait_for_another_view(client: Client, view: int) -> None:
-    """After fencing a node, wait until the cluster membership changes.
-
-    Recovery begins only then, so a check for an idle cluster would otherwise succeed too early.
-    """
-    until = time.monotonic() + _NOTICED_S
-    while client.state().view == view and time.monotonic() < until:
-        time.sleep(_POLL_S)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.actions import watchdog_devices
 from manage.actions.run_on_nodes import (
@@ -118,12 +118,14 @@ def start_daemons(nodes: Sequence[str], disks: Sequence[str]) -> None:
         run_everywhere(
             [node], _START, "cannot start sbd: run 'journalctl -u sbd' on the node for the reason", _START_S_MAX
         )
-    deadline = time.monotonic() + _TIMEOUT_S  # The unit is active as soon as most of the disks are watched.
-    while blind := [each.node for each in query_sbd_daemons(nodes) if set(each.watched) != set(disks)]:
-        if time.monotonic() > deadline:
-            text = f"sbd on {', '.join(blind)} does not watch {', '.join(disks)}: run 'journalctl -u sbd' there"
-            raise Failure(exit_codes.ERROR, text)
-        time.sleep(1)
+
+    def blind() -> list[str]:
+        return [each.node for each in query_sbd_daemons(nodes) if set(each.watched) != set(disks)]
+
+    # The unit is active as soon as most of the disks are watched.
+    if not wait_for(lambda: not blind(), _TIMEOUT_S, pause_s=1) and (names := blind()):
+        text = f"sbd on {', '.join(names)} does not watch {', '.join(disks)}: run 'journalctl -u sbd' there"
+        raise Failure(exit_codes.ERROR, text)
 
 
 def read_uuids(nodes: Sequence[str], disk: str) -> dict[str, str]:

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import time
+from contextlib import suppress
 
+from ipc.system.waiting import wait_for
 from manage.cib_backend import Backend, BackendError
 
 START_S_MAX = 60.0
-_POLL_S = 0.1
 
 
 def wait_for_controller(backend: Backend, limit_s: float = START_S_MAX) -> None:
     """Wait until the controller responds. Raise BackendError on timeout, or at once for a CIB file."""
-    until = time.monotonic() + limit_s
-    while True:
-        try:
+
+    def responds() -> bool:
+        with suppress(BackendError):
             backend.client().state()
-            return
-        except BackendError:
-            if time.monotonic() > until or not backend.live:
-                raise
-            time.sleep(_POLL_S)
+            return True
+        return False
+
+    if not (backend.live and wait_for(responds, limit_s)):
+        backend.client().state()  # Raises the error that explains why.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
@@ -13,6 +12,7 @@ from cib.disk.archived_versions import ArchivedCib, archived
 from cib.tree.xml import Element, MalformedXml, parse_xml
 from cib.values.version import ConfigurationVersion
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.configuration.commit import touched_names
 from manage.configuration.load_files import load_xml
@@ -22,7 +22,6 @@ from manage.configuration.working_copy import WorkingCopy
 
 ARCHIVING_S = 30.0
 """How long to wait for the controller to archive the current version. It normally takes at most two seconds."""
-_POLL_S = 0.05
 
 
 class Checkpoint(Struct, frozen=True):
@@ -41,16 +40,20 @@ def read_archived_versions(directory: Path, current: ConfigurationVersion | None
 
     A commit is acknowledged before it is archived, so this waits for the running cluster's version `current`.
     """
-    deadline = time.monotonic() + ARCHIVING_S
+    found: tuple[ArchivedCib, ...] = ()
+
+    def is_up_to_date() -> bool:
+        nonlocal found
+        found = archived(directory)
+        return not (found and current and ConfigurationVersion.parse(found[0].version) < current)
+
     try:
-        while (found := archived(directory)) and current and ConfigurationVersion.parse(found[0].version) < current:
-            if time.monotonic() > deadline:
-                text = (
-                    f"cannot identify the earlier versions: {directory} does not have the current version, {current}. "
-                    "Check this node's disk, or run the command on another node"
-                )
-                raise Failure(exit_codes.TIMEOUT, text)
-            time.sleep(_POLL_S)
+        if not wait_for(is_up_to_date, ARCHIVING_S, pause_s=0.05):
+            text = (
+                f"cannot identify the earlier versions: {directory} does not have the current version, {current}. "
+                "Check this node's disk, or run the command on another node"
+            )
+            raise Failure(exit_codes.TIMEOUT, text)
     except OSError as error:
         text = f"cannot read the earlier versions in {directory}: {error.strerror}"
         raise Failure(exit_codes.ERROR, text) from None

@@ -7,6 +7,7 @@ import time
 from msgspec import Struct
 
 from cib.document import Document
+from ipc.system.waiting import wait_for
 from manage.actions import cluster_lock
 from manage.actions.fence_device_checks import FencingTest
 from manage.actions.fence_node import fence_now
@@ -85,11 +86,8 @@ def reset_node(context: ProcedureContext, node: str, test: FencingTest) -> Reset
         outcome = fence_now(context.backend, node, lambda: settle(context))
         result = ResetResult(outcome, time.monotonic() - begun)
         settle(context)
-        deadline = time.monotonic() + RECOVERY_S
-        while missing := _missing(context.backend, plan):
-            if time.monotonic() >= deadline:
-                raise ProcedureError(f"{outcome}, but not every service has recovered", missing)
-            time.sleep(1)
+        if not wait_for(lambda: not _missing(context.backend, plan), RECOVERY_S, pause_s=1):
+            raise ProcedureError(f"{outcome}, but not every service has recovered", _missing(context.backend, plan))
     return result
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 
+from ipc.system.waiting import wait_for
 from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, PendingActions, wait_until_idle
 from manage.cib_backend import Backend
 from manage.effects.goals import Goal
@@ -93,11 +94,10 @@ class ChangeWatch:
 
     def _await_update(self, data: bytes, end: float) -> bool:
         """Return True as soon as the CIB differs from `data`, or False at the monotonic time `end`."""
-        while time.monotonic() < end:
-            time.sleep(POLL_S)
-            if self._backend.read() != data:
-                return True
-        return False
+        if time.monotonic() >= end:
+            return False
+        time.sleep(POLL_S)  # Limits the rate of verdicts on a cluster that changes constantly.
+        return wait_for(lambda: self._backend.read() != data, end - time.monotonic(), POLL_S)
 
 
 def _grace_s(verdict: Verdict) -> float:

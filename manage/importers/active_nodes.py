@@ -6,12 +6,12 @@ node's health checks may pass first.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 
 from msgspec import Struct, field
 
+from ipc.system.waiting import wait_for
 from manage.actions.edit_configuration import edit
 from manage.actions.move_constraints import ban, lift_ban
 from manage.cib_backend import Backend
@@ -22,7 +22,6 @@ from manage.importers.proposal import MigratedService, PreviewNote, Verdict
 from manage.status.service_status import read_status_with_services
 
 START_LIMIT_S = 120
-_POLL_S = 1
 
 
 class Evidence(Struct):
@@ -130,8 +129,9 @@ def ban_other_nodes(copy: WorkingCopy, services: Sequence[MigratedService], plan
 
 def lift_bans_after_start(backend: Backend, bans: Mapping[str, Sequence[str]]) -> list[str]:
     """Remove each group's bans as soon as it runs. Return the groups that did not start in time, which stay banned."""
-    waiting, deadline = dict(bans), time.monotonic() + START_LIMIT_S
-    while True:
+    waiting = dict(bans)
+
+    def lift_started() -> bool:
         lifted = [
             identifier
             for top in read_status_with_services(backend.parsed()).resources
@@ -140,9 +140,10 @@ def lift_bans_after_start(backend: Backend, bans: Mapping[str, Sequence[str]]) -
         ]
         if lifted:
             edit(backend, partial(_lift, lifted))
-        if not waiting or time.monotonic() >= deadline:
-            return list(waiting)
-        time.sleep(_POLL_S)
+        return not waiting
+
+    wait_for(lift_started, START_LIMIT_S, pause_s=1)
+    return list(waiting)
 
 
 def _lift(identifiers: Sequence[str], copy: WorkingCopy) -> None:

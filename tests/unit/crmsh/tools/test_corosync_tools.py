@@ -126,7 +126,7 @@ def test_wait_for_all_status_is_set_only_if_the_votes_would_suffice(
     votes, expected, waits, monkeypatch, capsys
 ) -> None:
     told(monkeypatch, replace(STATUS, quorum=replace(NO_QUORUM, votes=votes, expected=expected, why="n3 is absent")))
-    monkeypatch.setattr(corosync_cmapctl, "POLL_S", 0)
+    monkeypatch.setattr(corosync_cmapctl, "_UNBLOCK_S", 0)
     assert corosync_cmapctl.main(["-q", "-g", "runtime.votequorum.wait_for_all_status"]) == 0
     assert capsys.readouterr().out == f"{waits}\n"
     assert corosync_cmapctl.main(["-s", "quorum.cancel_wait_for_all", "u8", "1"]) == waits
