@@ -27,7 +27,6 @@ for unit; do
   [ "$(systemctl is-enabled -- "$unit" 2>/dev/null)" != enabled ] || printf 'enabled %s\\n' "$unit"
 done
 """
-_NEWER_PARAMETERS = {"check_url", "check_tcp", "check_command", "files"}
 
 
 def check_service_units(copy: WorkingCopy, values: Mapping[str, str]) -> Checked:
@@ -52,9 +51,7 @@ def check_service_units(copy: WorkingCopy, values: Mapping[str, str]) -> Checked
                 running.append(f"{unit} is already running on {node}, so the service could start there. {advice}")
             elif f"enabled {unit}" in answer and not is_local_node(node):  # Each commit checks the local node.
                 warnings.append(f"{unit} is enabled on {node}, so it would start outside the cluster. {advice}")
-    # A command that version 1.1 accepted must still succeed.
-    is_strict = len(units) > 1 or not _NEWER_PARAMETERS.isdisjoint(values)
-    return Checked(tuple(running), tuple(warnings)) if is_strict else Checked((), (*running, *warnings))
+    return Checked(tuple(running), tuple(warnings))
 
 
 def _unit_states(units: list[str], node: str) -> list[str] | str:

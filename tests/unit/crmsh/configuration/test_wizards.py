@@ -23,7 +23,7 @@ from manage.cib_backend import FileBackend
 from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
-from manage.wizards import autodetect
+from manage.wizards import autodetect, service_checks
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill
 from manage.wizards.definition import all_parameters, load, names
@@ -313,6 +313,16 @@ def test_service_units_keep_their_order_and_the_first_service_gets_the_check() -
         [command, "/a /b"],
         ["/a /b", command],
     )
+
+
+def test_single_unit_that_runs_on_another_node_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    copy = WorkingCopy.from_bytes(
+        b'<cib><configuration><nodes><node id="2" uname="n2"/></nodes></configuration>'
+        b'<status><node_state id="2" uname="n2" join="member"/></status></cib>'
+    )
+    monkeypatch.setattr(service_checks, "_unit_states", lambda units, node: ["running shop"])
+    (problem,) = service_checks.check_service_units(copy, {"unit": "shop", "node": "n1"}).problems
+    assert problem.startswith("shop is already running on n2")
 
 
 def test_service_prefers_the_local_node_only_if_it_is_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
