@@ -11,7 +11,7 @@ from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmsh.invocation.cib_selection import acting_user, is_live, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
-from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positional_arguments, utilization_name
+from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positional_arguments
 from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from ipc import exit_codes
 from ipc.tool_error import Failure
@@ -119,7 +119,7 @@ def _answer(call: ToolCall) -> int:
             if command == "update-delay":
                 continue
             client.update_attribute(
-                utilization_name(name, client) if given.has("utilization") else name,
+                UTILIZATION + name if given.has("utilization") else name,
                 value,
                 node=attribute_node(given.get("node")),
                 lifetime=lifetime,

@@ -12,6 +12,7 @@ from functools import partial
 
 from cib.requests import Request
 from cib.tree.xml import Element, add_element, children, descendants, new_element, parse_xml, select_elements, to_line
+from cib.values.attribute_names import UTILIZATION
 from cib.values.scalars import interval_ms_or
 from cib.values.xpath_literal import literal
 from crmsh.invocation.cib_selection import open_backend
@@ -29,7 +30,6 @@ from crmsh.tools.crm_attribute_arguments import (
     for_standby,
     ignore_positional_arguments,
     print_value,
-    utilization_name,
 )
 from crmsh.tools.crm_resource_cleanup import check_known, cleaned_up
 from crmsh.tools.xpath_queries import named_node
@@ -288,7 +288,7 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
         name = wanted.name if old is None else old.get("name", "")
         value = None if wanted.delete else _new_value(None if old is None else old.get("value"), wanted.value or "")
         if lifetime == "reboot" and wanted.tag == "utilization":
-            name = utilization_name(name, backend.client() if backend.live else None)
+            name = UTILIZATION + name
         if lifetime == "reboot" or (backend.live and wanted.tag == "instance_attributes"):
             change_attribute(backend, node, name, value, lifetime, wanted.set_id)
         else:

@@ -6,11 +6,7 @@ import os
 import sys
 from collections.abc import Callable
 
-from cib.values.attribute_names import UTILIZATION
-from crmd.client import Client
 from crmsh.invocation.tool_runner import ToolCall
-from ipc import exit_codes
-from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import Backend
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
@@ -117,17 +113,6 @@ def attribute_node(named: str) -> str:
     prefix = "OCF_RESKEY_CRM_meta_"
     for_host = os.environ.get(f"{prefix}container_attribute_target") == "host"
     return os.environ.get(f"{prefix}physical_host" if for_host else f"{prefix}on_node", "")
-
-
-def utilization_name(name: str, client: Client | None) -> str:
-    """Return the name under which to update a transient utilization attribute. Raise Failure if that is unsupported."""
-    from crmd.peer_messages import TRANSIENT_UTILIZATION  # noqa: PLC0415 - a slow import that few calls need
-
-    supported = client.state().all_know if client is not None else ()  # It is empty during a DC election.
-    if supported and TRANSIENT_UTILIZATION not in supported:
-        text = f"cannot change the transient utilization attribute {name}: upgrade Pacekeeper on all nodes first"
-        raise Failure(exit_codes.UNIMPLEMENTED, text)
-    return UTILIZATION + name
 
 
 def for_attribute(given: Parsed) -> AttributeRequest:

@@ -26,7 +26,6 @@ from cib.document import Document
 from cib.requests import Request
 from crmd import running_drill_record
 from crmd.client import Client, ClientError
-from crmd.peer_messages import PRIVATE_ATTRIBUTES
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -240,8 +239,8 @@ class ClusterLock:
         """
         with self._connect() as client:
             is_missing = not client.attributes_in_memory(name=self._name).values
-            # A controller that is older than its tools, as during an upgrade, may report no private attributes at all.
-            if is_missing and PRIVATE_ATTRIBUTES in client.state().all_know:
+            # During a DC election or a join, a missing claim is not taken as proof that the lock was broken.
+            if is_missing and client.state().all_joined:
                 text = f"{self._purpose} was interrupted, and the cluster may have changed since: try again"
                 raise ClientError(exit_codes.TRY_AGAIN, text)
 

@@ -14,7 +14,6 @@ from cib.status import set_transient_attribute
 from cib.values.attribute_names import SHUTDOWN
 from crmd import running_drill_record
 from crmd.messages import ClusterState, FencingChecked
-from crmd.peer_messages import DRILLS
 from crmd.recorded.fencer_adapter import devices_of
 from crmd.running_drill_record import DrillMark, Kind
 from manage.actions.cluster_lock import reject_unfinished
@@ -164,8 +163,8 @@ def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: 
 def _cluster_objections(state: ClusterState) -> Iterator[str]:
     if not state.dc or not state.quorate or not state.config_writes:
         yield "there is no DC with quorum that could roll the drill back"
-    elif DRILLS not in state.all_know:
-        yield "some members run a version that cannot roll back a drill. Upgrade them first"
+    elif not state.all_joined:
+        yield "some members are still joining the cluster. Try again when they have joined"
     elif not state.idle:
         yield advise("Wait until it is idle", "crm cluster wait_for_startup").after("the cluster is busy")
 

@@ -10,7 +10,6 @@ from cib.document import Document
 from crmd import running_drill_record
 from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError
 from crmd.messages import Failed, QueryPrivate, UpdateAttribute
-from crmd.peer_messages import ABILITIES
 from lab.simulator.scripted_cluster import Stage
 from manage.actions import rolling_restart_record
 from manage.actions.cluster_lock import RENEW_S, STALE_S, WAIT_S_MAX, ClusterLock
@@ -34,7 +33,7 @@ class Claimant:
         return reply
 
     def state(self):
-        return SimpleNamespace(all_know=ABILITIES, quorate=self.quorate)
+        return SimpleNamespace(all_joined=True, quorate=self.quorate)
 
     def query(self):
         return self.document.to_bytes()

@@ -98,7 +98,7 @@ def test_each_drill_type_is_predicted(document, kind):
 @pytest.mark.parametrize(
     ("given", "said"),
     [
-        ({"state": replace(STATE, all_know=())}, "some members run a version"),
+        ({"state": replace(STATE, all_know=())}, "some members are still joining"),
         ({"state": replace(STATE, quorate=False)}, "no DC with quorum"),
         ({"state": replace(STATE, idle=False)}, "the cluster is busy"),
         ({"test": replace(GOOD, out_of_reach=["n2"])}, "no device can fence n2"),
