@@ -17,8 +17,8 @@ primitive vip ocf:heartbeat:Dummy meta is-managed=false
 primitive web ocf:heartbeat:Dummy meta is-managed=false
 primitive db ocf:heartbeat:Dummy
 primitive app ocf:heartbeat:Dummy
-order first db app
-order second app db
+order one Mandatory db app
+order two Mandatory app db
 history n1 vip start 0
 history n1 web start 0
 history n1 db start 0
