@@ -1,7 +1,6 @@
 """The `heartbeat arbiter` command, which runs the tiebreaker of a two-node cluster or installs its systemd unit."""
 
 import os
-import subprocess
 import sys
 from pathlib import Path
 
@@ -10,6 +9,7 @@ from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
+from ipc.system.programs import ProgramError, systemctl
 
 OK, FAILED, NO_PERMISSION = 0, 1, 4
 UNIT = "heartbeat-arbiter.service"
@@ -49,12 +49,13 @@ def enable(directories: NodeDirectories, command: list[str]) -> int:
     try:
         (UNITS / UNIT).write_text(text.replace("/usr/bin/env heartbeat arbiter", line), encoding="utf-8")
         for order in (["daemon-reload"], ["enable", UNIT], ["restart", UNIT]):
-            subprocess.run(["systemctl", *order], check=True)
+            systemctl(*order)
     except PermissionError as error:
         sys.stderr.write(f"heartbeat: {error.filename}: {error.strerror}\n")
         return NO_PERMISSION
-    except (OSError, subprocess.CalledProcessError) as error:
-        sys.stderr.write(f"heartbeat: cannot start the arbiter with systemd: {error}\n")
+    except (OSError, ProgramError) as error:
+        lines = (str(error), *error.details) if isinstance(error, ProgramError) else (str(error),)
+        sys.stderr.write(f"heartbeat: cannot start the arbiter with systemd: {': '.join(lines)}\n")
         return FAILED
     sys.stdout.write(f"The arbiter is running and will start at boot. To check it, run 'systemctl status {UNIT}'.\n")
     return OK

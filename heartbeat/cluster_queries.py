@@ -1,7 +1,6 @@
 """Queries about the other members. They need the controller's client, so they run in a separate process."""
 
 import os
-import subprocess
 from typing import TypeVar
 
 import msgspec
@@ -10,6 +9,7 @@ from heartbeat.file_changes import ReloadResult
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from ipc.system.programs import ProgramError, run_program
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 ANSWER_S_MAX = 20.0
@@ -46,11 +46,9 @@ def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> An
     command, environment = module_command(entry_points.CLUSTER_QUERIES)
     environment = {**os.environ, **environment, **directories.environment()}
     try:
-        done = subprocess.run(
-            [*command, subject], env=environment, cwd="/", capture_output=True, check=True, timeout=ANSWER_S_MAX
-        )
-        return msgspec.json.decode(done.stdout, type=kind)
-    except subprocess.CalledProcessError as error:
-        raise QueryFailed(error.stderr.decode(errors="replace").strip()) from None
-    except (OSError, subprocess.TimeoutExpired, msgspec.MsgspecError):
+        done = run_program([*command, subject], check=False, timeout_s=ANSWER_S_MAX, env=environment, cwd="/")
+        if done.code:
+            raise QueryFailed(done.problem)
+        return msgspec.json.decode(done.raw_output, type=kind)
+    except (ProgramError, msgspec.MsgspecError):
         raise QueryFailed("the members did not answer") from None

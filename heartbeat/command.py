@@ -31,6 +31,8 @@ from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_failure, start_problem
 from ipc.module_command import module_command
 from ipc.system.node_name import local_node_name
+from ipc.system.programs import systemctl
+from ipc.system.waiting import FOREVER, wait_for
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
@@ -351,7 +353,7 @@ def _start_later(options: argparse.Namespace, directories: NodeDirectories) -> i
     from heartbeat.corosync.network_wait import waiting_process  # noqa: PLC0415 - slow to import
 
     if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)):
-        if reason := systemd_unit.run_systemctl("--no-block", "start", systemd_unit.UNIT):
+        if reason := systemctl("--no-block", "start", systemd_unit.UNIT, check=False).problem:
             _print_error(f"heartbeat: {reason}")
             return FAILED
     elif not waiting_process(directories.run):
@@ -363,9 +365,7 @@ def _start_later(options: argparse.Namespace, directories: NodeDirectories) -> i
         )
         process.returncode = 0  # the process outlives this command, so Popen must not wait for it
     # Return only when `heartbeat stop` is able to find the start.
-    deadline = time.monotonic() + START_S_MAX
-    while time.monotonic() < deadline and not (waiting_process(directories.run) or _query_status(directories)):
-        time.sleep(0.05)
+    wait_for(lambda: waiting_process(directories.run) or _query_status(directories), START_S_MAX, 0.05)
     return OK
 
 
@@ -377,7 +377,7 @@ def _cancel_waiting_start(directories: NodeDirectories) -> int:
         return OK
     reason = ""
     if pid in (systemd_unit.query_unit().main_pid, systemd_unit.query_unit(service_control.UNIT).control_pid):
-        reason = systemd_unit.run_systemctl("stop", systemd_unit.UNIT, service_control.UNIT)
+        reason = systemctl("stop", systemd_unit.UNIT, service_control.UNIT, check=False).problem
     else:
         try:
             os.kill(pid, signal.SIGTERM)
@@ -392,7 +392,7 @@ def _cancel_waiting_start(directories: NodeDirectories) -> int:
 
 
 def _start_by_systemd(directories: NodeDirectories) -> int:
-    if reason := systemd_unit.run_systemctl("start", systemd_unit.UNIT):
+    if reason := systemctl("start", systemd_unit.UNIT, check=False).problem:
         _print_error(f"heartbeat: {reason}")
         return FAILED
     running = _query_status(directories)
@@ -466,22 +466,28 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
     )
     assert daemon.stderr is not None
     deadline = time.monotonic() + START_S_MAX
-    while time.monotonic() < deadline + starved_ms(daemon.pid) / 1000:
-        code = daemon.poll()
-        if code is not None:
-            said = daemon.stderr.read().decode(errors="replace").rstrip()
-            if said:
-                _print_error(said)
-            _print_error(
-                f"heartbeat: the daemon exited during startup (exit code {code})" + ("" if said else "; see its log")
-            )
-            return code if code in (FAILED, NOT_CONFIGURED) else FAILED
+
+    def outcome() -> Status | bool:
+        """Return the daemon's status once it responds, or True if it has exited or timed out."""
+        if daemon.poll() is not None:
+            return True
         running = _query_status(directories)
         if running is not None and running.pid == daemon.pid:
-            _print(f"heartbeat is started on {running.node} (pid {running.pid})")
-            daemon.returncode = 0  # the daemon outlives this command, so Popen must not wait for it
-            return OK
-        time.sleep(0.02)
+            return running
+        return time.monotonic() >= deadline + starved_ms(daemon.pid) / 1000
+
+    if isinstance(started := wait_for(outcome, FOREVER, 0.02), Status):
+        _print(f"heartbeat is started on {started.node} (pid {started.pid})")
+        daemon.returncode = 0  # the daemon outlives this command, so Popen must not wait for it
+        return OK
+    if (code := daemon.poll()) is not None:
+        said = daemon.stderr.read().decode(errors="replace").rstrip()
+        if said:
+            _print_error(said)
+        _print_error(
+            f"heartbeat: the daemon exited during startup (exit code {code})" + ("" if said else "; see its log")
+        )
+        return code if code in (FAILED, NOT_CONFIGURED) else FAILED
     daemon.kill()
     daemon.communicate()
     _print_error(f"heartbeat: the daemon did not respond within {START_S_MAX:g} s and was killed; see its log")
@@ -507,7 +513,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
         unit = _unit_of(running)
         is_for_systemd = unit is not None and unit.control_pid == os.getpid()
         # Restart the unit only after connecting. Otherwise the stop request could reach the new daemon.
-        if restarts_unit and (reason := systemd_unit.run_systemctl("--no-block", "restart", systemd_unit.UNIT)):
+        if restarts_unit and (reason := systemctl("--no-block", "restart", systemd_unit.UNIT, check=False).problem):
             _print_error(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
             return FAILED
         _send_request(connection, StopNode("heartbeat stop"))

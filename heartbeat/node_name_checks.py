@@ -2,8 +2,8 @@
 
 import re
 import shlex
-import subprocess
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from heartbeat.config.ha_cf_values import BadValue, node_name
@@ -12,12 +12,14 @@ from heartbeat.environment_file import read_assignments
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import FILE_NAME, host_name, stored_node_name
+from ipc.system.programs import ProgramError, run_program
 from ipc.text.config_file_errors import Problem
 
 _WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: (\d+)")
 """Matches the process title of an SBD disk watcher."""
 _NAME_OPTION = re.compile(r"(?:^|\s)-n\s*(\S+)")
 _COMMAND_S_MAX = 10.0
+_PATH = "/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def name_problems(directories: NodeDirectories, node: str, nodes: Sequence[str]) -> Iterator[Problem]:
@@ -67,14 +69,7 @@ def sbd_slot_problems(directories: NodeDirectories, node: str) -> Iterator[Probl
 
 
 def _output(*command: str) -> str:
-    try:
-        return subprocess.run(
-            command,
-            env={"PATH": "/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"},
-            capture_output=True,
-            errors="replace",
-            timeout=_COMMAND_S_MAX,
-            check=False,
-        ).stdout
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
+    """Return a program's output, or "" if it fails to answer, so that one hung disk does not hide the other disks."""
+    with suppress(ProgramError):
+        return run_program(command, check=False, timeout_s=_COMMAND_S_MAX, env={"PATH": _PATH}).output
+    return ""

@@ -3,7 +3,6 @@
 import os
 import shlex
 import stat
-import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -28,6 +27,7 @@ from heartbeat.status_query import running_status
 from ipc import entry_points, node_options
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
+from ipc.system.programs import ProgramError, run_program
 from ipc.text.config_file_errors import Problem, Severity, has_errors, render
 
 SUBPROCESS_S_MAX = 300.0
@@ -308,16 +308,14 @@ def _check_in_subprocess(directories: NodeDirectories, named: ForImport) -> tupl
         return False, (f"{error.filename}: error: permission denied; run this command as root or the daemons' user",)
     command, environment = module_command(entry_points.CIB_PREFLIGHT_CHECK)
     try:
-        done = subprocess.run(
-            [*command, str(path), *named.nodes],
+        done = run_program(
+            [*command, path, *named.nodes],
+            check=False,
+            timeout_s=SUBPROCESS_S_MAX,
+            stdin=msgspec.json.encode(named.stonith),  # not an argument: passwords would be seen in `ps`
             env={**os.environ, **environment, **directories.environment()},
             cwd="/",
-            input=msgspec.json.encode(named.stonith).decode(),  # not an argument: passwords would be seen in `ps`
-            capture_output=True,
-            text=True,
-            check=False,
-            timeout=SUBPROCESS_S_MAX,
         )
-    except (OSError, subprocess.TimeoutExpired) as error:
+    except ProgramError as error:
         return False, (f"{path}: error: could not be checked: {error}",)
-    return done.returncode == 0, tuple(done.stderr.splitlines())
+    return done.code == 0, tuple(done.errors.splitlines())

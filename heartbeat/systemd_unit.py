@@ -10,21 +10,20 @@ import contextlib
 import os
 import re
 import socket
-import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
 
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.programs import ProgramError, systemctl
+from ipc.system.waiting import FOREVER, wait_for
 
 UNIT = "heartbeat.service"
 SYSTEMD = Path("/run/systemd/system")
 """This directory exists if systemd is PID 1; see sd_booted(3)."""
 OURS = "Pacekeeper"
 """The word in the unit's description that distinguishes it from classic Heartbeat's unit."""
-_POLL_S = 0.1
 _SECONDS = {"y": 31_557_600, "month": 2_629_800, "w": 604_800, "d": 86_400, "h": 3_600, "min": 60, "s": 1, "ms": 1e-3}
 """The length in seconds of each time unit that systemd prints; see systemd.time(7)."""
 
@@ -64,12 +63,12 @@ def manages_node(directories: NodeDirectories, *, otherwise: bool) -> bool:
         or not SYSTEMD.is_dir()
     ):
         return False
-    return OURS in _systemctl("show", "--property=Description", UNIT).stdout
+    return OURS in _query("show", "--property=Description", UNIT)
 
 
 def has_unit(unit: str) -> bool:
     """Return whether systemd is running and the unit exists, even if it is masked."""
-    return SYSTEMD.is_dir() and _systemctl("show", "--value", "--property=LoadState", unit).stdout.strip() not in (
+    return SYSTEMD.is_dir() and _query("show", "--value", "--property=LoadState", unit).strip() not in (
         "",
         "not-found",
     )
@@ -77,7 +76,7 @@ def has_unit(unit: str) -> bool:
 
 def environment_settings() -> tuple[list[str], list[str]]:
     """Return the unit's `Environment=` assignments and `EnvironmentFile=` patterns, including those of drop-ins."""
-    shown = _systemctl("show", "--property=Environment,EnvironmentFiles", UNIT).stdout if SYSTEMD.is_dir() else ""
+    shown = _query("show", "--property=Environment,EnvironmentFiles", UNIT) if SYSTEMD.is_dir() else ""
     words = re.findall(r'"((?:\\.|[^"\\])*)"|(\S+)', " ".join(re.findall(r"(?m)^Environment=(.*)", shown)))
     return [quoted or plain for quoted, plain in words], re.findall(r"(?m)^EnvironmentFiles=(.*) \(", shown)
 
@@ -89,8 +88,8 @@ def query_unit(unit: str = UNIT) -> Unit:
     """
     if not SYSTEMD.is_dir():
         return Unit()
-    jobs = _systemctl("list-jobs", "--no-legend", "--full", unit).stdout
-    shown = _systemctl("show", "--property=ActiveState,SubState,MainPID,ControlPID,TimeoutStopUSec", unit).stdout
+    jobs = _query("list-jobs", "--no-legend", "--full", unit)
+    shown = _query("show", "--property=ActiveState,SubState,MainPID,ControlPID,TimeoutStopUSec", unit)
     return read_unit(jobs, shown)
 
 
@@ -110,22 +109,14 @@ def read_unit(jobs: str, shown: str) -> Unit:
     )
 
 
-def wait_while(holds: Callable[[Unit], bool], unit: str = UNIT, *, seconds: float = float("inf")) -> None:
+def wait_while(holds: Callable[[Unit], bool], unit: str = UNIT, *, seconds: float = FOREVER) -> None:
     """Poll a unit until the condition `holds` becomes false or the timeout expires."""
-    until = time.monotonic() + seconds
-    while holds(query_unit(unit)) and time.monotonic() < until:
-        time.sleep(_POLL_S)
-
-
-def run_systemctl(*words: str) -> str:
-    """Run `systemctl` and return its error message, or an empty string on success."""
-    done = _systemctl(*words)
-    return done.stderr.strip() or f"exit code {done.returncode}" if done.returncode else ""
+    wait_for(lambda: not holds(query_unit(unit)), seconds)
 
 
 def is_shutting_down() -> bool:
     """Return whether a system shutdown or reboot has begun."""
-    return _systemctl("is-system-running").stdout.strip() == "stopping"
+    return _query("is-system-running").strip() == "stopping"
 
 
 def extend_timeout(seconds: float) -> None:
@@ -142,10 +133,8 @@ def notify(address: str, text: str, *, wait: bool = True) -> None:
             sock.send(text.encode())
 
 
-def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
-    # systemctl would report its own exit status on NOTIFY_SOCKET, and systemd would attribute it to this unit.
-    environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
-    try:
-        return subprocess.run(["systemctl", *words], capture_output=True, text=True, check=False, env=environment)
-    except OSError as error:
-        return subprocess.CompletedProcess(words, 1, "", str(error))
+def _query(*words: str) -> str:
+    """Return the output of a query. It is empty if systemctl cannot run, which must not abort a node's stop."""
+    with contextlib.suppress(ProgramError):
+        return systemctl(*words, check=False).output
+    return ""

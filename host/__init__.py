@@ -14,5 +14,6 @@
 | `sbd` | sets up and changes SBD and watchdog fencing |
 | `stack` | changes the cluster stack and its links, timeouts, keys and quorum device |
 | `rolling_restart` | updates and restarts or reboots the nodes, one at a time |
+| `retrying` | repeats a request that fails while a daemon starts or the membership changes |
 | `commands` | lists the installed commands |
 """

@@ -14,6 +14,7 @@ from host.install.system_files import CONSOLE, REMOTE
 from host.joining import invitation_control, node_service_control, remoted_control
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.programs import run_program, systemctl
 
 INSTALL = Tool(
     "pacekeeper install",
@@ -90,14 +91,14 @@ def _stop_all() -> None:
     """Stop the node and its auxiliary services, which could not shut down cleanly once their systemd units
     are removed.
     """
-    node_service_control.run_program(
+    run_program(
         [*node_service_control.own_command(entry_points.HEARTBEAT_COMMAND), "stop"],
-        seconds=node_service_control.STOP_S_MAX,
+        timeout_s=node_service_control.STOP_S_MAX,
     )
     names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
     beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]
     if beside and SYSTEMD.is_dir():
-        node_service_control.run_program(["systemctl", "disable", "--now", *beside])
+        systemctl("disable", "--now", *beside, timeout_s=node_service_control.TIMEOUT_S)
 
 
 def _apply_and_report(call: ToolCall, change: Callable[[], list[Path]], what: str) -> int:

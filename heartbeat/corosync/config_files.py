@@ -5,10 +5,8 @@ These functions block, so the daemon calls them in a worker thread.
 
 import hashlib
 import os
-import subprocess
 import tempfile
 import threading
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -23,6 +21,8 @@ from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.runtime_config import CONFIGURATION, is_encrypted
 from heartbeat.file_changes import BadBox, CorosyncSnapshot, DeviceState, PutRingFiles
 from ipc.files.atomic_write import replace_file
+from ipc.system.programs import ProgramError, ProgramNotFound, ProgramTimeout, run_program
+from ipc.system.waiting import wait_for
 
 if TYPE_CHECKING:  # Tools that only read corosync.conf do not need the large cryptography library.
     from heartbeat.crypto.key_wrapping import WrappingKeyPair
@@ -37,7 +37,6 @@ LOG_TO_STDERR = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\
 """Logging settings that keep `corosync -t` from writing an exit message to Corosync's real log."""
 _NO_LOG_FILE = b"logging {\nlogfile: /dev/null\n}\n"
 """Corosync opens its log file even if it does not use it. Only root can check that the real file can be opened."""
-_POLL_S = 0.2
 _NODES = "nodelist.node."
 _STARTUP_OPTIONS = VoteFlag.LAST_MAN_STANDING | VoteFlag.AUTO_TIE_BREAKER | VoteFlag.ALLOW_DOWNSCALE
 
@@ -79,20 +78,21 @@ def _test_run(conf: bytes) -> list[str]:
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
         file.write(conf + LOG_TO_STDERR + (_NO_LOG_FILE if os.geteuid() else b""))
         file.flush()
-        command = [str(PROGRAM), "-t", "-c", file.name]
         try:
-            done = subprocess.run(command, capture_output=True, timeout=_TEST_S, check=False)
-        except FileNotFoundError:
+            done = run_program([PROGRAM, "-t", "-c", file.name], check=False, timeout_s=_TEST_S)
+        except ProgramNotFound:
             return []
-        except subprocess.TimeoutExpired:
+        except ProgramTimeout:
             return [
                 f"'corosync -t' timed out after {_TEST_S:.0f} s; check that all host names in the file can be resolved"
             ]
-    if done.returncode == 0:
+        except ProgramError as error:
+            return [error.text]
+    if done.code == 0:
         return []
-    lines = (done.stdout + done.stderr).decode(errors="replace").replace(file.name, CONF.name).splitlines()
+    lines = (done.output + done.errors).replace(file.name, CONF.name).splitlines()
     said = [line.rpartition("] ")[2] for line in lines if "exiting" not in line]
-    return list(dict.fromkeys(said)) or [f"'corosync -t' exited with status {done.returncode}"]
+    return list(dict.fromkeys(said)) or [f"'corosync -t' exited with status {done.code}"]
 
 
 def replace_files(change: PutRingFiles, node: str, lock: "WrappingKeyPair", *, trial: bool) -> tuple[str, ...]:
@@ -140,13 +140,10 @@ def _reload_without(leaving: int) -> None:
     Reloading earlier would stall the ring until that node timed out. The reload is not left to the client that
     requested the removal, because that client may have gone by then.
     """
-    until = time.monotonic() + _LEAVES_S_MAX
     with suppress(CorosyncError), Cmap() as cmap, Cfg() as cfg:
-        while leaving in (ring := _ring(cmap)):
-            if time.monotonic() > until:
-                return  # the health check reports the unapplied file
-            time.sleep(_POLL_S)
-        if cfg.local_node() == min(ring, default=0):
+        if not wait_for(lambda: leaving not in _ring(cmap), _LEAVES_S_MAX, 0.2):
+            return  # the health check reports the unapplied file
+        if cfg.local_node() == min(_ring(cmap), default=0):
             cfg.reload()
 
 

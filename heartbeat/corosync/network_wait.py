@@ -10,7 +10,6 @@ import os
 import signal
 import socket
 import struct
-import time
 from functools import partial
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_problem
 from ipc.system.node_name import host_name, local_node_name
+from ipc.system.waiting import FOREVER, wait_for
 
 _LOCK = "network-wait.lock"
 _FLOCK = struct.Struct("@hhqqi4x")
@@ -67,21 +67,26 @@ def waiting_message(reason: str) -> str:
 
 def wait_for_network(run: Path, node: str) -> None:
     """Wait until Corosync can start. There is no timeout."""
-    with contextlib.ExitStack() as cleanup:
-        with contextlib.suppress(OSError):
-            make_directory(run, 0o755)
-            fcntl.lockf(cleanup.enter_context((run / _LOCK).open("a+b")), fcntl.LOCK_SH)
-        cleanup.callback(clear_start_problem, run)
-        cleanup.callback(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, partial(_terminate, run)))
-        reported = ""
-        while reason := missing_prerequisite(node):
+    reported = ""
+
+    def is_ready() -> bool:
+        nonlocal reported
+        if reason := missing_prerequisite(node):
             systemd_unit.extend_timeout(_EXTENSION_S)
             if reason != reported:
                 reported, text = reason, waiting_message(reason)
                 record_start_problem(run, text)
                 with contextlib.suppress(OSError):
                     os.write(1, f"{text}\n".encode())  # corosync.service discards standard error
-            time.sleep(RETRY_S)
+        return not reason
+
+    with contextlib.ExitStack() as cleanup:
+        with contextlib.suppress(OSError):
+            make_directory(run, 0o755)
+            fcntl.lockf(cleanup.enter_context((run / _LOCK).open("a+b")), fcntl.LOCK_SH)
+        cleanup.callback(clear_start_problem, run)
+        cleanup.callback(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, partial(_terminate, run)))
+        wait_for(is_ready, FOREVER, RETRY_S)
 
 
 def _terminate(run: Path, number: int, _frame: object) -> None:

@@ -18,6 +18,7 @@ from heartbeat.corosync.config_files import CONF, read_conf, validation_errors
 from heartbeat.corosync.library_bindings import Cfg, Cmap, CorosyncError, NotRunning, call_with_timeout, load_all
 from heartbeat.corosync.network_wait import missing_prerequisite
 from heartbeat.corosync.runtime_config import RingUnusable, check_file, query_ring
+from ipc.system.programs import systemctl
 
 UNIT = "corosync.service"
 PID_FILE = Path("/run/corosync.pid")
@@ -91,7 +92,7 @@ def start_for(node: str) -> None:
 def start() -> None:
     """Start Corosync and wait until it responds. Raises CorosyncError."""
     if systemd_unit.has_unit(UNIT):
-        if reason := systemd_unit.run_systemctl("start", UNIT):
+        if reason := systemctl("start", UNIT, check=False).problem:
             raise CorosyncError(f"Corosync failed to start: {reason}")
         if is_running():
             return
@@ -139,7 +140,7 @@ def stop() -> None:
     """Stop Corosync and wait for it to exit. Pacekeeper must be stopped first. Raises CorosyncError."""
     unit = systemd_unit.query_unit(UNIT)
     if unit.main_pid or unit.control_pid:
-        if reason := systemd_unit.run_systemctl("stop", UNIT):
+        if reason := systemctl("stop", UNIT, check=False).problem:
             raise CorosyncError(f"Corosync failed to stop: {reason}")
         return
 

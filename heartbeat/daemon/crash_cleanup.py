@@ -5,7 +5,6 @@ After a clean stop or a failed start there is no saved plan, so resources left r
 
 import os
 import sys
-import time
 
 from heartbeat.corosync.last_words import GroupSender
 from heartbeat.daemon.crash_plan_file import load_plan
@@ -15,6 +14,7 @@ from heartbeat.supervision.child_processes import CRASH_ANNOUNCER_LOCK, LOCK_POL
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rotation import reopen_output
+from ipc.system.waiting import FOREVER, wait_for
 
 
 def run(directories: NodeDirectories) -> int:
@@ -23,16 +23,24 @@ def run(directories: NodeDirectories) -> int:
     A helper process, the crash announcer, normally has them stopped. Wait for that helper if it is still running.
     Otherwise, stop the resources from here.
     """
+    code = exit_codes.OK
+
+    def has_finished() -> bool:
+        nonlocal code
+        if load_plan(directories.run) is None or is_locked(directories.run / "heartbeat.lock"):
+            return True
+        if (lock := take_lock(directories.run / CRASH_ANNOUNCER_LOCK)) is None:
+            return False
+        with open(lock, "rb"):
+            code = _take_over(directories)
+        return True
+
     try:
-        while load_plan(directories.run) is not None and not is_locked(directories.run / "heartbeat.lock"):
-            if (lock := take_lock(directories.run / CRASH_ANNOUNCER_LOCK)) is not None:
-                with open(lock, "rb"):
-                    return _take_over(directories)
-            time.sleep(LOCK_POLL_S)
+        wait_for(has_finished, FOREVER, LOCK_POLL_S)
     except OSError as error:
         sys.stderr.write(f"heartbeat: cannot check for resources left by a crash: {error}\n")
         return exit_codes.ERROR
-    return exit_codes.OK
+    return code
 
 
 def _take_over(directories: NodeDirectories) -> int:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import socket
-import time
 from collections.abc import Sequence
 from importlib.util import find_spec
 from pathlib import Path
@@ -16,11 +15,13 @@ from host.access import remote_users
 from host.install.installed_paths import console_install_command
 from host.install.system_files import CONSOLE, CONSOLE_OPTIONS
 from host.install.system_setup import prepare_console
-from host.joining.node_service_control import run_program
+from host.joining.node_service_control import TIMEOUT_S
+from host.retrying import retry
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
+from ipc.system.programs import systemctl
 from manage.actions.procedure import ProcedureContext, ProcedureError
 from manage.actions.run_on_nodes import NodeResult, run_on
 from manage.certificates import InvalidCertificate, check_custom_certificate
@@ -29,7 +30,6 @@ from manage.common.atomic_files import write_atomically
 START_S = 60.0
 ENABLE_S = 120.0
 ANSWER_S = 10.0
-_POLL_S = 0.1
 OWN = "console.pem"
 """The certificate's file name in the ha.cf directory, where `console.privileged.certificate` reads it."""
 _EXPECTED = "expected a PEM file with the unencrypted private key, the certificate and any intermediate certificates"
@@ -67,8 +67,8 @@ def enable(service_options: str = "") -> RunningConsole:
     prepare_console()
     if service_options:
         write_atomically(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
-    run_program(["systemctl", "enable", CONSOLE])
-    run_program(["systemctl", "restart", CONSOLE])
+    systemctl("enable", CONSOLE, timeout_s=TIMEOUT_S)
+    systemctl("restart", CONSOLE, timeout_s=TIMEOUT_S)
     return _when_ready()
 
 
@@ -82,7 +82,7 @@ def enable_on(others: Sequence[str], arguments: Sequence[str]) -> ConsoleRollout
 
 def disable() -> None:
     """Stop the console and disable it at boot."""
-    run_program(["systemctl", "disable", "--now", CONSOLE])
+    systemctl("disable", "--now", CONSOLE, timeout_s=TIMEOUT_S)
 
 
 def install_certificate(context: ProcedureContext, path: Path) -> None:
@@ -128,15 +128,10 @@ def query(word: str) -> RunningConsole:
 
 
 def _when_ready() -> RunningConsole:
-    deadline = time.monotonic() + START_S
-    while True:
-        try:
-            return query("status")
-        except ProcedureError:
-            if time.monotonic() > deadline:
-                text = f"the console did not start: run 'journalctl -u {CONSOLE}' for the reason"
-                raise ProcedureError(text) from None
-        time.sleep(_POLL_S)
+    try:
+        return retry(lambda: query("status"), START_S)
+    except ProcedureError:
+        raise ProcedureError(f"the console did not start: run 'journalctl -u {CONSOLE}' for the reason") from None
 
 
 def _check_installed() -> None:

@@ -7,7 +7,6 @@ interrupted and repeated. An interrupted change can therefore be completed or ro
 from __future__ import annotations
 
 import fcntl
-import time
 from pathlib import Path
 
 import msgspec
@@ -33,13 +32,13 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
+from ipc.system.waiting import wait_for
 from ipc.text.config_file_errors import render
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 
 LOG = "engine-change.log"
 _ELECTS_S_MAX = 60.0
-_POLL_S = 1.0
 _BOTH, _LOCK = "engine-change.json", "engine-change.lock"
 
 
@@ -129,21 +128,20 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
 
     Resources can be left running during the stop only if there is a DC. Return at once if the services are not running.
     """
-    until = time.monotonic() + configuration(directories).initdead / 1000 + _ELECTS_S_MAX
-    while True:
+
+    def may_stop() -> bool:
         try:
             status = ask_status(directories)
         except Failure:
-            return
-        if status.view is not None and status.dc:
-            return
-        if time.monotonic() > until:
-            text = (
-                "this node has no DC, so stopping the cluster software would also stop its services. "
-                "Run 'heartbeat status' to find the cause"
-            )
-            raise Failure(exit_codes.TIMEOUT, text)
-        time.sleep(_POLL_S)
+            return True
+        return status.view is not None and bool(status.dc)
+
+    if not wait_for(may_stop, configuration(directories).initdead / 1000 + _ELECTS_S_MAX, 1.0):
+        text = (
+            "this node has no DC, so stopping the cluster software would also stop its services. "
+            "Run 'heartbeat status' to find the cause"
+        )
+        raise Failure(exit_codes.TIMEOUT, text)
 
 
 def refuse_unprepared(directories: NodeDirectories) -> None:

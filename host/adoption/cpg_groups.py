@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from heartbeat.corosync.messages import GROUP as OURS
-from host.joining.node_service_control import run_program
+from host.joining.node_service_control import TIMEOUT_S
+from ipc.system.programs import run_program
 
 OF_PACEMAKER = ("crmd", "pacemaker-controld")
 """The process group of Pacemaker's controllers, before and since version 3."""
@@ -13,7 +14,7 @@ Groups = dict[str, frozenset[str]]
 
 def query_groups() -> Groups:
     """Return the process groups of the running Corosync. Raises Failure."""
-    return read_groups(run_program(["corosync-cpgtool"]))
+    return read_groups(run_program(["corosync-cpgtool"], timeout_s=TIMEOUT_S).output)
 
 
 def read_groups(text: str) -> Groups:

@@ -62,6 +62,7 @@ from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import forget_node_name, local_node_name
+from ipc.system.programs import systemctl
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 
@@ -300,9 +301,7 @@ def roll_back(
 
 def _stop(*, keeps_corosync: bool) -> None:
     if keeps_corosync:
-        node_service_control.run_program(
-            ["systemctl", "stop", node_service_control.UNIT], seconds=node_service_control.STOP_S_MAX
-        )
+        systemctl("stop", node_service_control.UNIT, timeout_s=node_service_control.STOP_S_MAX)
     else:
         node_service_control.stop()
 

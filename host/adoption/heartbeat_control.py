@@ -5,13 +5,13 @@ Sources: heartbeat(8), cl_status(1) and Debian's systemd unit. Tested with versi
 
 from __future__ import annotations
 
-import subprocess
-import time
 from pathlib import Path
 
 from heartbeat.systemd_unit import SYSTEMD
-from host.joining.node_service_control import run_program
+from host.joining.node_service_control import TIMEOUT_S
 from ipc import exit_codes
+from ipc.system.programs import run_program, systemctl
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from ocf.lib import process_table
 
@@ -23,7 +23,6 @@ _STATUS = "/usr/bin/cl_status"
 _ENDS_S_MAX = 30.0
 _SETTLES_S_MAX = 900.0
 """How long to wait for Heartbeat to acquire its services. It first waits for `initdead`, which can be long."""
-_POLL_S = 0.2
 
 
 def runs() -> bool:
@@ -37,17 +36,17 @@ def held() -> str:
 
     Such an answer does not prove that anything runs here, because the category may contain no groups. Raises Failure.
     """
-    return run_program([_STATUS, "rscstatus"]).strip()
+    return run_program([_STATUS, "rscstatus"], timeout_s=TIMEOUT_S).output.strip()
 
 
 def is_active(node: str) -> bool:
     """Return whether Heartbeat reports a node as active."""
-    return _output_of(_STATUS, "nodestatus", node) == "active"
+    return run_program([_STATUS, "nodestatus", node], check=False).output.strip() == "active"
 
 
 def starts_at_boot() -> bool:
     """Return whether Heartbeat's systemd unit is enabled."""
-    return _output_of("systemctl", "is-enabled", UNIT) == "enabled"
+    return systemctl("is-enabled", UNIT, check=False).output.strip() == "enabled"
 
 
 def end(runs_services: bool) -> None:
@@ -56,23 +55,20 @@ def end(runs_services: bool) -> None:
     If this node runs any, kill Heartbeat's main process, because a normal shutdown would stop them. Killing it causes
     no failover, because by this stage of the migration no other node runs Heartbeat. Raises Failure.
     """
-    run_program(["systemctl", "disable", UNIT])
+    systemctl("disable", UNIT, timeout_s=TIMEOUT_S)
     if runs_services:
-        run_program(["systemctl", "kill", "--signal=KILL", "--kill-who=main", UNIT])
+        systemctl("kill", "--signal=KILL", "--kill-who=main", UNIT, timeout_s=TIMEOUT_S)
     else:
-        run_program(["systemctl", "stop", UNIT])
-    until = time.monotonic() + _ENDS_S_MAX
-    while _processes():
-        if time.monotonic() > until:
-            raise Failure(exit_codes.TIMEOUT, f"Heartbeat is still running after {_ENDS_S_MAX:.0f} s")
-        time.sleep(_POLL_S)
+        systemctl("stop", UNIT, timeout_s=TIMEOUT_S)
+    if not wait_for(lambda: not _processes(), _ENDS_S_MAX, 0.2):
+        raise Failure(exit_codes.TIMEOUT, f"Heartbeat is still running after {_ENDS_S_MAX:.0f} s")
 
 
 def start(at_boot: bool) -> None:
     """Start Heartbeat, and also enable it if `at_boot`. Raises Failure."""
     if at_boot:
-        run_program(["systemctl", "enable", UNIT])
-    run_program(["systemctl", "start", UNIT])
+        systemctl("enable", UNIT, timeout_s=TIMEOUT_S)
+    systemctl("start", UNIT, timeout_s=TIMEOUT_S)
 
 
 def wait_until_it_holds(wanted: str) -> None:
@@ -80,19 +76,16 @@ def wait_until_it_holds(wanted: str) -> None:
 
     Raises Failure on timeout.
     """
-    until = time.monotonic() + _SETTLES_S_MAX
-    while (now := _output_of(_STATUS, "rscstatus")) != wanted:
-        if time.monotonic() > until:
-            text = (
-                f"Heartbeat has not acquired its services after {_SETTLES_S_MAX:.0f} s: its resource "
-                f"status is '{now}' instead of '{wanted}'"
-            )
-            raise Failure(exit_codes.TIMEOUT, text, ("  Check the log file that /etc/ha.d/ha.cf specifies.",))
-        time.sleep(_POLL_S)
 
+    def status() -> str:
+        return run_program([_STATUS, "rscstatus"], check=False).output.strip()
 
-def _output_of(*command: str) -> str:
-    return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
+    if not wait_for(lambda: status() == wanted, _SETTLES_S_MAX, 0.2):
+        text = (
+            f"Heartbeat has not acquired its services after {_SETTLES_S_MAX:.0f} s: its resource "
+            f"status is '{status()}' instead of '{wanted}'"
+        )
+        raise Failure(exit_codes.TIMEOUT, text, ("  Check the log file that /etc/ha.d/ha.cf specifies.",))
 
 
 def _processes() -> list[int]:

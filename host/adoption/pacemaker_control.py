@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import re
-import subprocess
-import time
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -13,8 +11,10 @@ from cib.values.attribute_names import UTILIZATION
 from cib.values.scalars import is_false
 from host.adoption import pacemaker_maintenance
 from host.adoption.preflight import Sbd
-from host.joining.node_service_control import run_program
+from host.joining.node_service_control import TIMEOUT_S
 from ipc import exit_codes
+from ipc.system.programs import ProgramResult, run_program, systemctl
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from stonith.sbd import SETTINGS, read_settings
 
@@ -24,36 +24,35 @@ ASIDE = ".distrib"
 UNITS = ("pacemaker", "corosync")
 """The systemd units, in the order in which they are stopped."""
 RUNS_S_MAX = 120.0
-_POLL_S = 0.5
 _CONFIGURATION = "crm_config"
 
 
 def read_cib() -> Document:
     """Return Pacemaker's CIB, including the status. Raises Failure."""
-    return Document.from_bytes(_tool("cibadmin", "--query").encode(), "Pacemaker's CIB")
+    return Document.from_bytes(_tool("cibadmin", "--query").raw_output, "Pacemaker's CIB")
 
 
 def node_name() -> str:
     """Return Pacemaker's name for this node. Raises Failure."""
-    return _tool("crm_node", "--name").strip()
+    return _tool("crm_node", "--name").output.strip()
 
 
 def corosync_runtime() -> str:
     """Return Corosync's runtime keys as corosync-cmapctl prints them. Raises Failure."""
-    return _tool("corosync-cmapctl", "runtime")
+    return _tool("corosync-cmapctl", "runtime").output
 
 
 def replace_configuration(document: Document) -> None:
     """Replace Pacemaker's configuration. Raises Failure."""
     section = document.section("configuration")
     assert section is not None
-    _tool("cibadmin", "--replace", "--scope", "configuration", "--xml-pipe", given=document.to_bytes().decode())
+    _tool("cibadmin", "--replace", "--scope", "configuration", "--xml-pipe", given=document.to_bytes())
 
 
 def merge_status(status: bytes) -> None:
     """Merge an XML fragment into Pacemaker's status section, unless it is empty. Raises Failure."""
     if status:
-        _tool("cibadmin", "--modify", "--scope", "status", "--xml-pipe", given=status.decode())
+        _tool("cibadmin", "--modify", "--scope", "status", "--xml-pipe", given=status)
 
 
 def set_option(name: str, value: str) -> None:
@@ -86,9 +85,7 @@ def mark(document: Document) -> None:
     Pacemaker then starts nothing during the migration, even if someone turns off the cluster-wide maintenance-mode.
     Raises Failure.
     """
-    _tool(
-        "cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_maintenance.marking(document).decode()
-    )
+    _tool("cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_maintenance.marking(document))
 
 
 def unmark() -> None:
@@ -99,9 +96,9 @@ def unmark() -> None:
 
 def sbd() -> Sbd | None:
     """Return the configuration of the local sbd, or None if it is not running."""
-    if _systemctl("is-active", "--quiet", "sbd").returncode:
+    if systemctl("is-active", "--quiet", "sbd", check=False).code:
         return None
-    titles = subprocess.run(["pgrep", "-ax", "sbd"], capture_output=True, text=True, check=False).stdout
+    titles = run_program(["pgrep", "-ax", "sbd"], check=False).output
     try:
         return read_sbd(titles, Path(SETTINGS).read_text("utf-8", "replace"))
     except OSError:
@@ -118,7 +115,7 @@ def read_sbd(titles: str, settings: str) -> Sbd:
 
 def enabled() -> tuple[str, ...]:
     """Return which of the pacemaker and corosync units are enabled."""
-    return tuple(unit for unit in UNITS if _systemctl("is-enabled", "--quiet", unit).returncode == 0)
+    return tuple(unit for unit in UNITS if systemctl("is-enabled", "--quiet", unit, check=False).code == 0)
 
 
 def stop(*, keeps_corosync: bool = False) -> None:
@@ -126,23 +123,18 @@ def stop(*, keeps_corosync: bool = False) -> None:
 
     Disable both at boot. Resources keep running if the cluster is in maintenance mode. Raises Failure.
     """
-    run_program(["systemctl", "disable", *UNITS])
+    systemctl("disable", *UNITS, timeout_s=TIMEOUT_S)
     for unit in UNITS[:1] if keeps_corosync else UNITS:
-        run_program(["systemctl", "stop", unit])
+        systemctl("stop", unit, timeout_s=TIMEOUT_S)
 
 
 def start(starting_at_boot: Iterable[str]) -> None:
     """Enable the given units, start Corosync and Pacemaker, and wait for a DC. Raises Failure."""
     if units := [*starting_at_boot]:
-        run_program(["systemctl", "enable", *units])
-    run_program(["systemctl", "start", *reversed(UNITS)])
-    until = time.monotonic() + RUNS_S_MAX
-    while not _has_coordinator():
-        if time.monotonic() > until:
-            raise Failure(
-                exit_codes.TIMEOUT, f"Pacemaker was started but has not elected a DC after {RUNS_S_MAX:.0f} s"
-            )
-        time.sleep(_POLL_S)
+        systemctl("enable", *units, timeout_s=TIMEOUT_S)
+    systemctl("start", *reversed(UNITS), timeout_s=TIMEOUT_S)
+    if not wait_for(_has_coordinator, RUNS_S_MAX, 0.5):
+        raise Failure(exit_codes.TIMEOUT, f"Pacemaker was started but has not elected a DC after {RUNS_S_MAX:.0f} s")
 
 
 def _has_coordinator() -> bool:
@@ -153,10 +145,6 @@ def _has_coordinator() -> bool:
     return root.get("dc-uuid", "") not in ("", "0") and bool(root.findall("status/node_state[@crmd='online']"))
 
 
-def _tool(name: str, *arguments: str, given: str = "") -> str:
+def _tool(name: str, *arguments: str, given: bytes = b"") -> ProgramResult:
     aside = PROGRAMS / f"{name}{ASIDE}"
-    return run_program([str(aside if aside.exists() else PROGRAMS / name), *arguments], given)
-
-
-def _systemctl(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["systemctl", *arguments], capture_output=True, text=True, check=False)
+    return run_program([aside if aside.exists() else PROGRAMS / name, *arguments], timeout_s=TIMEOUT_S, stdin=given)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import time
 from collections.abc import Callable
 
 from cib.configuration import nodes
@@ -21,17 +20,18 @@ from host.adoption.config_conversion import our_cib
 from host.adoption.from_pacemaker import PacemakerCluster
 from host.adoption.migration_summary import MigrationSummary, refuse
 from host.joining.member_admission import ask_status
+from host.retrying import retry
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name, host_name, local_node_name
+from ipc.system.waiting import wait_for
+from ipc.tool_error import Failure
 from manage.actions.edit_configuration import set_property
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
 from manage.actions.wait_for_controller import wait_for_controller
-from manage.cib_backend import BackendError
 from manage.configuration.systemd_units_check import check_units
 from manage.configuration.verify import verify_cib
 
 _JOINS_S_MAX = 180.0
-_POLL_S = 0.5
 _DIFFERENT = (
     "the nodes communicate as configured in /etc/ha.d/ha.cf (UDP port 694) instead of corosync.conf",
     "a node failure is detected after the deadtime set in ha.cf",
@@ -75,24 +75,24 @@ def _transfer_tickets(context: ProcedureContext, left: Document) -> None:
 
     On timeout, raise ProcedureError with the commands to run manually.
     """
-    until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the other nodes"
-    while ticket_transfer.marks(left):
-        try:
-            ours = Document.from_bytes(context.backend.read())
-            if nodes(ours):
-                if requests := ticket_transfer.merge_requests(ticket_transfer.changes_to_transfer(left, ours)):
-                    context.backend.apply(requests)
-                return
-        except BackendError as error:
-            why = error.text
-        if time.monotonic() > until:
-            grants = tuple(f"  crm site ticket grant {shlex.quote(name)}" for name in ticket_transfer.granted(left))
-            text = (
-                f"{local_node_name()} has been migrated, but its tickets could not be transferred ({why}): check them "
-                "before you end maintenance mode"
-            )
-            raise ProcedureError(text, grants)
-        time.sleep(_POLL_S)
+
+    def transfer() -> None:
+        ours = Document.from_bytes(context.backend.read())
+        if not nodes(ours):
+            raise ProcedureError("this node has not joined the other nodes")
+        if requests := ticket_transfer.merge_requests(ticket_transfer.changes_to_transfer(left, ours)):
+            context.backend.apply(requests)
+
+    try:
+        if ticket_transfer.marks(left):
+            retry(transfer, _JOINS_S_MAX, 0.5)
+    except Failure as error:
+        grants = tuple(f"  crm site ticket grant {shlex.quote(name)}" for name in ticket_transfer.granted(left))
+        text = (
+            f"{local_node_name()} has been migrated, but its tickets could not be transferred ({error.text}): check "
+            "them before you end maintenance mode"
+        )
+        raise ProcedureError(text, grants) from None
 
 
 def _wait_for_configuration(context: ProcedureContext) -> None:
@@ -101,13 +101,10 @@ def _wait_for_configuration(context: ProcedureContext) -> None:
     If the next node were migrated sooner, it might not see that Pacekeeper already runs here, and would import the
     Pacemaker configuration a second time.
     """
-    until = time.monotonic() + _JOINS_S_MAX
-    while not context.backend.client().state().dc:
-        if time.monotonic() > until:
-            raise ProcedureError(
-                f"{local_node_name()} has been migrated, but has no DC: run 'heartbeat status' for the reason"
-            )
-        time.sleep(_POLL_S)
+    if not wait_for(lambda: context.backend.client().state().dc, _JOINS_S_MAX, 0.5):
+        raise ProcedureError(
+            f"{local_node_name()} has been migrated, but has no DC: run 'heartbeat status' for the reason"
+        )
 
 
 def summarize(theirs: PacemakerCluster) -> MigrationSummary:

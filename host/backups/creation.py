@@ -6,7 +6,6 @@ import os
 import shlex
 import shutil
 import stat
-import subprocess
 import tempfile
 import time
 from collections.abc import Iterable, Iterator
@@ -31,6 +30,7 @@ from ipc.access.secret_files import MARK
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.system.programs import run_program
 from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
@@ -209,13 +209,8 @@ def _output_lines(command: list[str]) -> list[str]:
 
     The exit status is ignored, because it is non-zero if any file belongs to no package.
     """
-    try:
-        done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_ASK_S, check=False)
-    except subprocess.TimeoutExpired:
-        raise Failure(
-            exit_codes.TIMEOUT, f"{command[0]} timed out while looking up the packages that own the files"
-        ) from None
-    return os.fsdecode(done.stdout).splitlines()
+    done = run_program(command, check=False, timeout_s=_ASK_S, env=os.environ | {"LC_ALL": "C"})
+    return os.fsdecode(done.raw_output).splitlines()
 
 
 def _interfaces(directories: NodeDirectories, node: str) -> tuple[Interface, ...]:

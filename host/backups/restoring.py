@@ -19,6 +19,7 @@ from host.joining.messages import File, Finding
 from host.joining.new_node_client import roll_back_join
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
+from ipc.system.programs import systemctl
 from manage.common.atomic_files import write_atomically
 
 
@@ -64,7 +65,7 @@ def restore(
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():
                 undo.callback(link.unlink, missing_ok=True)
-            node_service_control.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
+            systemctl("add-requires", "heartbeat.service", "sbd.service", timeout_s=node_service_control.TIMEOUT_S)
         _reload_systemd()
         if engine == "corosync":
             service_control.stop()  # The package may have started Corosync with its default configuration.
@@ -112,4 +113,4 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
 
 def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
-        node_service_control.run_program(["systemctl", "daemon-reload"])
+        systemctl("daemon-reload", timeout_s=node_service_control.TIMEOUT_S)

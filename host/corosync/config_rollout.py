@@ -7,7 +7,6 @@ only after all members have written the file. An interrupted command can safely 
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import reduce
@@ -22,6 +21,7 @@ from heartbeat.file_changes import CorosyncSnapshot, FileChange, KeyBox, PutRing
 from host.corosync import local_corosync, node_list
 from host.corosync.config_change_risks import Risk, RunningCluster, file_risks, reload_risks
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.watchdog_fencing import relied_on
@@ -30,7 +30,6 @@ ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 NAME_PATH = "totem.cluster_name"
 _KNET = ("", "knet")
 _IN_FORCE_S = 30.0
-_POLL_S = 0.2
 _FORCIBLE = ("timing", "fencing")
 """The risks that do not stop a service at once, so that an administrator may accept them."""
 _EXIT_CODES = {"startup": exit_codes.CONFIG, "quorum": exit_codes.QUORUM, "timing": exit_codes.ERROR}
@@ -304,20 +303,18 @@ class Rollout:
         may need a Corosync restart.
         """
         waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
-        until = time.monotonic() + _IN_FORCE_S
-        while True:
+
+        def late() -> dict[str, list[str]]:
             self.rings = rings_of(self._request(None, trial=True))
-            late = {node: sorted(set(ring.not_in_force) - waited) for node, ring in self.rings.items()}
-            if not any(late.values()):
-                return
-            if time.monotonic() > until:
-                said = tuple(f"  {node}: {', '.join(paths)}" for node, paths in late.items() if paths)
-                text = (
-                    "corosync.conf was changed, but Corosync has not applied the change. Run 'crm corosync "
-                    "log' for details"
-                )
-                raise Failure(exit_codes.TIMEOUT, text, said)
-            time.sleep(_POLL_S)
+            pending = {node: sorted(set(ring.not_in_force) - waited) for node, ring in self.rings.items()}
+            return {node: paths for node, paths in pending.items() if paths}
+
+        if not wait_for(lambda: not late(), _IN_FORCE_S, 0.2) and (pending := late()):
+            said = tuple(f"  {node}: {', '.join(paths)}" for node, paths in pending.items())
+            text = (
+                "corosync.conf was changed, but Corosync has not applied the change. Run 'crm corosync log' for details"
+            )
+            raise Failure(exit_codes.TIMEOUT, text, said)
 
     def _request(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
         try:

@@ -14,13 +14,13 @@ from host.corosync import link_settings, node_list
 from host.corosync.config_rollout import Rollout, refuse
 from host.corosync.link_settings import CorosyncLink
 from ipc import exit_codes
+from ipc.system.waiting import FOREVER, wait_for
 from ipc.tool_error import Failure
 
 CONNECT_S = 30.0
 """How long a new link may take to connect, in addition to two token timeouts."""
 STABLE_S = 3.0
 """How long a new link must stay connected. The members cache the link states, so one report may be out of date."""
-_POLL_S = 0.5
 
 
 class LinkRollout:
@@ -105,10 +105,14 @@ class LinkRollout:
         """Wait until a link connects all members. After a timeout, return the missing connections."""
         since = time.monotonic()
         until = since + CONNECT_S + 2 * max(ring.token_ms for ring in self._rollout.rings.values()) / 1000
-        while True:
+        problems: tuple[str, ...] = ()
+
+        def is_decided() -> bool:
+            nonlocal problems, since
             problems, now = self._rollout.unconnected([number]), time.monotonic()
-            if now >= (until if problems else since + STABLE_S):
-                return problems
             if problems:
                 since = now
-            time.sleep(_POLL_S)
+            return now >= (until if problems else since + STABLE_S)
+
+        wait_for(is_decided, FOREVER, 0.5)
+        return problems

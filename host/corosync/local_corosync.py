@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -16,6 +15,7 @@ from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
+from ipc.system.programs import ProgramResult, run_program
 from ipc.tool_error import Failure
 
 INSTALL = this_family().install("corosync")
@@ -83,24 +83,20 @@ def real_program(name: str) -> Path | None:
     return None
 
 
-def run_tool(name: str, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
+def run_tool(name: str, arguments: Sequence[str]) -> ProgramResult:
     """Run a Corosync tool. Raises Failure if it is missing, cannot be executed or times out."""
     program = real_program(name)
     if program is None:
         package = "corosync-qdevice" if "qdevice" in name else "corosync"
         raise Failure(exit_codes.NOT_INSTALLED, f"{name} is not installed. Run '{this_family().install(package)}'")
-    try:
-        command = [str(program), *arguments]
-        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=_TOOL_S, check=False)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise Failure(exit_codes.ERROR, f"{name} could not be run: {error}") from None
+    return run_program([program, *arguments], check=False, timeout_s=_TOOL_S)
 
 
 def reload() -> None:
     """Make Corosync reload its configuration on all nodes. Raises Failure."""
     done = run_tool("corosync-cfgtool", ["-R"])
-    if done.returncode:
-        said = tuple(f"  {line}" for line in (done.stdout + done.stderr).splitlines() if "Reloading" not in line)
+    if done.code:
+        said = tuple(f"  {line}" for line in (done.output + done.errors).splitlines() if "Reloading" not in line)
         raise Failure(
             exit_codes.ERROR, "Corosync failed to reload its configuration. Run 'crm corosync log' for details", said
         )

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import subprocess
 from pathlib import Path
 
 from host.corosync import local_corosync
 from ipc import exit_codes
+from ipc.system.programs import ProgramError, run_program
 from ipc.tool_error import Failure
 
 _BYTES_MAX = 4 << 20
@@ -30,10 +30,11 @@ def journal(*options: str) -> str:
     """Return Corosync's latest journal entries that match options of journalctl. Raises Failure."""
     command = ["journalctl", "-q", "--no-pager", "-o", "short-iso-precise", "-t", "corosync", f"-n{_JOURNAL_LINES_MAX}"]
     try:
-        done = subprocess.run([*command, *options], capture_output=True, timeout=_JOURNAL_S, check=True)
-    except (OSError, subprocess.SubprocessError) as error:
-        raise Failure(exit_codes.ERROR, f"cannot read Corosync's log from the journal: {error}") from None
-    return done.stdout.decode(errors="replace")
+        return run_program([*command, *options], timeout_s=_JOURNAL_S).output
+    except ProgramError as error:
+        raise Failure(
+            exit_codes.ERROR, f"cannot read Corosync's log from the journal: {error}", error.details
+        ) from None
 
 
 def recent_log() -> str:

@@ -106,6 +106,6 @@ def share_certificate(members: Sequence[str]) -> None:
 
 def _certutil(*arguments: str) -> None:
     done = local_corosync.run_tool(_CERTUTIL, arguments)
-    if done.returncode:
-        said = tuple((done.stdout + done.stderr).splitlines())
+    if done.code:
+        said = tuple((done.output + done.errors).splitlines())
         raise Failure(exit_codes.ERROR, f"'{_CERTUTIL} {' '.join(arguments)}' failed", said)

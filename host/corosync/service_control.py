@@ -13,6 +13,7 @@ from heartbeat.corosync.library_bindings import CorosyncError
 from host.corosync import local_corosync
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
+from ipc.system.programs import systemctl
 from ipc.tool_error import Failure
 
 DEVICE = "corosync-qdevice"
@@ -46,7 +47,7 @@ def make_log_directory() -> None:
 def disable_units() -> None:
     """Disable the Corosync units after this machine has left its cluster."""
     for unit in filter(systemd_unit.has_unit, (service_control.UNIT, _DEVICE_UNIT)):
-        systemd_unit.run_systemctl("disable", unit)
+        systemctl("disable", unit, check=False)
 
 
 def sync_qdevice() -> None:
@@ -60,8 +61,7 @@ def sync_qdevice() -> None:
         first = ("add-wants", service_control.UNIT, _DEVICE_UNIT) if is_wanted else ("disable", "--now", _DEVICE_UNIT)
         orders.insert(0, first)
     for order in orders:
-        if reason := systemd_unit.run_systemctl(*order):
-            raise Failure(exit_codes.ERROR, f"'systemctl {' '.join(order)}' failed: {reason}")
+        systemctl(*order)
 
 
 def _sync_qdevice_without_systemd(*, is_wanted: bool) -> None:
@@ -73,5 +73,5 @@ def _sync_qdevice_without_systemd(*, is_wanted: bool) -> None:
         os.kill(process, signal.SIGTERM)
     elif is_wanted and not process:
         done = local_corosync.run_tool(DEVICE, [])
-        if done.returncode:
-            raise Failure(exit_codes.ERROR, f"{DEVICE} failed to start", tuple(done.stderr.splitlines()))
+        if done.code:
+            raise Failure(exit_codes.ERROR, f"{DEVICE} failed to start", tuple(done.errors.splitlines()))

@@ -9,12 +9,13 @@ import configparser
 import glob
 import os
 import re
-import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
+from functools import partial
 from pathlib import Path
 
 from cib.values.scalars import is_true
+from ipc.system.programs import ProgramError, run_program
 from manage.common.suggested_fix import Remedy, advise
 from manage.status.health_finding import RISK, UNSEEN, Finding
 from manage.status.stopped_resources import listed
@@ -54,7 +55,7 @@ def about_network_managers(interface: KernelInterface, resources: Sequence[str])
             )
             way = advise(instruction, "systemctl reload", "NetworkManager")
             yield finding("NetworkManager", "if the link is down for a few seconds", way)
-    except (OSError, subprocess.SubprocessError, configparser.Error) as error:
+    except (OSError, ProgramError, configparser.Error) as error:
         summary = f"NetworkManager's settings for {interface.name} on {{}} were not checked"
         yield Finding.of(UNSEEN, "surroundings.not-run", summary, str(error))
 
@@ -92,16 +93,13 @@ def _assignments(text: str) -> dict[tuple[str, str], str]:
 
 def _reacts_to_carrier(name: str) -> bool:
     fields = "GENERAL.STATE,GENERAL.TYPE,GENERAL.HWADDR,GENERAL.DRIVER"
-    state, *values = _output("nmcli", "--escape", "no", "--get-values", fields, "device", "show", name).split("\n")
+    query = partial(run_program, timeout_s=_QUERY_S, env=os.environ | {"LC_ALL": "C"})
+    shown = query(["nmcli", "--escape", "no", "--get-values", fields, "device", "show", name]).output
+    state, *values = shown.split("\n")
     if "unmanaged" in state or "externally" in state:
         return False
     device = {"interface-name": name, **dict(zip(("type", "mac", "driver"), values, strict=False))}
-    return not ignores_carrier(_output("NetworkManager", "--print-config"), device)
-
-
-def _output(*command: str) -> str:
-    done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_QUERY_S, check=True)
-    return done.stdout.decode(errors="replace")
+    return not ignores_carrier(query(["NetworkManager", "--print-config"]).output, device)
 
 
 def ignores_carrier(configuration: str, device: Mapping[str, str]) -> bool:

@@ -8,7 +8,6 @@ found a sign of its service.
 from __future__ import annotations
 
 import os
-import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -37,6 +36,7 @@ from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
 from ipc.access.secret_masking import MASK
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.programs import systemctl
 from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
 from lrmd.execution_outcome import printable
@@ -307,8 +307,7 @@ def _disabled_at_boot(node: Node) -> Iterator[Finding]:
     unit = REMOTE if node.is_remote_kind else "heartbeat.service"
     if not is_unit_active(unit):
         return
-    state = subprocess.run(["systemctl", "is-enabled", unit], capture_output=True, text=True, check=False).stdout
-    if state.strip() == "disabled":
+    if systemctl("is-enabled", unit, check=False).output.strip() == "disabled":
         way = advise("Enable the unit", "systemctl enable", unit, on=node.name)
         summary, cause = f"{unit} is disabled on {{}}", "the node will not rejoin the cluster after a reboot"
         yield Finding.of(RISK, "surroundings.not-enabled", summary, cause, remedy=way)

@@ -10,8 +10,6 @@ then stops the node cleanly first, and stopping the node leaves Corosync and its
 
 from __future__ import annotations
 
-import shutil
-import subprocess
 from contextlib import suppress
 from pathlib import Path
 
@@ -20,6 +18,7 @@ from host.install.installed_paths import interpreter
 from host.install.unit_stop_hooks import COROSYNC, ON_COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
 from ipc import entry_points
 from ipc.files.permissions import make_directory
+from ipc.system.programs import systemctl
 
 UNITS = Path("/etc/systemd/system")
 """The directory whose units take precedence over those from packages."""
@@ -123,8 +122,9 @@ def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
     """
     noted = below(root, ENABLED)
     if not noted.exists():
-        enabled = [name for name in NAMES if _systemctl(root, "is-enabled", name)]
-        _systemctl(root, "disable", *enabled)
+        enabled = [name for name in NAMES if not systemctl(*_offline(root), "is-enabled", name, check=False).code]
+        if enabled:
+            systemctl(*_offline(root), "disable", *enabled, check=False)
         make_directory(noted.parent, 0o750)
         noted.write_text(" ".join(enabled), encoding="utf-8")
     replacing = [name for name in _FILES if name.startswith(COROSYNC) and name not in _ONLY_ON_COROSYNC]
@@ -155,7 +155,7 @@ def restore_originals(root: Path = Path("/")) -> None:
     for name in reversed(_FILES):  # Remove the node's dependencies before restoring the original units.
         _remove(root, name)
     for name in noted.read_text(encoding="utf-8").split():  # Separately, since a package may be gone.
-        _systemctl(root, "enable", name)
+        systemctl(*_offline(root), "enable", name, check=False)
     noted.unlink()
 
 
@@ -179,7 +179,7 @@ def _remove(root: Path, name: str) -> None:
     aside = Path(f"{path}{_ASIDE}")
     if _is_ours(path):
         if name in NAMES:
-            _systemctl(root, "disable", name)
+            systemctl(*_offline(root), "disable", name, check=False)
         path.unlink(missing_ok=True)  # systemctl may have removed it.
     if aside.exists():
         aside.replace(path)
@@ -192,9 +192,6 @@ def _is_ours(path: Path) -> bool:
     return path.is_file() and path.read_text(encoding="utf-8", errors="replace").startswith(_OURS)
 
 
-def _systemctl(root: Path, action: str, *units: str) -> bool:
-    """Run a systemctl action that needs no running systemd, and return whether it ran and succeeded."""
-    if not units or shutil.which("systemctl") is None:
-        return False
-    command = ["systemctl", f"--root={root}", "--quiet", "--no-reload", action, *units]
-    return subprocess.run(command, capture_output=True, check=False).returncode == 0
+def _offline(root: Path) -> tuple[str, ...]:
+    """Return the options with which systemctl changes the unit files below `root` without a running systemd."""
+    return f"--root={root}", "--quiet", "--no-reload"

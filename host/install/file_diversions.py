@@ -6,15 +6,15 @@ another package has installed it.
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 
 from msgspec import Struct
 
-from host.install.errors import InstallError
 from ipc.files.atomic_write import replace_file
+from ipc.system.programs import run_program
 
 PACKAGE = "pacekeeper"
 OWN_LIST = Path("/usr/lib/pacekeeper/diversions")
@@ -56,29 +56,26 @@ class Diversions:
             return {Path(pair[0]): Diversion(Path(pair[1]), PACKAGE) for pair in pairs if len(pair) == 2}
         if not self.is_possible:
             return {}
-        lines = (_LINE.fullmatch(line) for line in self._run("--list").splitlines())
+        lines = (_LINE.fullmatch(line) for line in self._dpkg_divert("--list").splitlines())
         return {Path(line[2]): Diversion(Path(line[3]), line[4] or "") for line in lines if line}
 
     def add(self, path: Path, aside: Path) -> None:
         """Register a diversion, without moving the file."""
         if self.are_heeded:
-            self._run("--no-rename", "--divert", str(aside), "--add", str(path))
+            self._dpkg_divert("--no-rename", "--divert", str(aside), "--add", str(path))
         else:
             self._write(self.listed() | {path: Diversion(aside, PACKAGE)})
 
     def remove(self, path: Path) -> None:
         """Remove a diversion, without moving the file."""
         if self.are_heeded:
-            self._run("--no-rename", "--remove", str(path))
+            self._dpkg_divert("--no-rename", "--remove", str(path))
         else:
             self._write({place: each for place, each in self.listed().items() if place != path})
 
     def _write(self, listed: dict[Path, Diversion]) -> None:
         replace_file(self._own, "".join(f"{place} {each.aside}\n" for place, each in sorted(listed.items())).encode())
 
-    def _run(self, *arguments: str) -> str:
+    def _dpkg_divert(self, *arguments: str) -> str:
         words = [_PROGRAM, "--root", str(self._root), "--package", PACKAGE, *arguments]
-        done = subprocess.run(["env", "LC_ALL=C.UTF-8", *words], capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise InstallError(f"'{' '.join(words)}' failed: {done.stderr.strip()}")
-        return done.stdout
+        return run_program(words, env=os.environ | {"LC_ALL": "C.UTF-8"}).output

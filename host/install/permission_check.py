@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pwd
 import shlex
-import subprocess
 import sys
 import sysconfig
 from pathlib import Path
+
+from ipc.system.programs import run_program
 
 _FIRST_UNUSABLE = """
 for path; do
@@ -39,8 +40,6 @@ def first_unreadable(uid: int, gid: int, *more_files: str) -> Path | None:
     """Return a file of the installation, or a directory above it, that an account cannot read. Requires root."""
     files = (*_sample_files(), *(Path(file).resolve() for file in more_files))
     paths = [path for file in files for path in (*reversed(file.parents), file)]
-    done = subprocess.run(
-        ["/bin/sh", "-c", _FIRST_UNUSABLE, "sh", *paths], user=uid, group=gid, extra_groups=(),
-        cwd="/", capture_output=True, text=True, check=False,
-    )  # fmt: skip
-    return Path(done.stdout) if done.stdout else None
+    command = ["/bin/sh", "-c", _FIRST_UNUSABLE, "sh", *map(str, paths)]
+    done = run_program(command, check=False, user=uid, group=gid, extra_groups=(), cwd="/")
+    return Path(done.output) if done.output else None

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from heartbeat import systemd_unit
 from heartbeat.messages import Engine
-from host.install.errors import InstallError
 from host.install.system_files import write
+from ipc.system.programs import systemctl
 from stonith.sbd import NO_DELAY_FILE, SKIP_START_DELAY
 
 DROP_IN = Path("/etc/systemd/system/sbd.service.d/heartbeat.conf")
@@ -49,8 +48,7 @@ ExecStartPost=-/bin/sh -c '{SKIP_START_DELAY}'
 def bind_to_node(engine: Engine) -> None:
     """Make Pacekeeper's systemd unit require sbd, and write the drop-in that sets how sbd is stopped.
 
-    The drop-in depends on the cluster stack `engine`. Raises `InstallError` and OSError.
+    The drop-in depends on the cluster stack `engine`. Raises ProgramError and OSError.
     """
     write(DROP_IN, TEXTS[engine])
-    if refusal := systemd_unit.run_systemctl(*REQUIRED):
-        raise InstallError(f"'systemctl {' '.join(REQUIRED)}' failed: {refusal}")
+    systemctl(*REQUIRED)

@@ -10,7 +10,6 @@ import grp
 import os
 import pwd
 import shutil
-import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -36,6 +35,8 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import host_name, store_node_name
+from ipc.system.programs import run_program, systemctl
+from ipc.tool_error import Failure
 from ocf.lib import process_table
 
 GROUP, USER = "haclient", "hacluster"
@@ -49,7 +50,7 @@ _UNITS = Path("/etc/systemd/system")
 def install() -> list[str]:
     """Set up this machine for Pacekeeper, creating any missing accounts and files, and return messages for the user.
 
-    The cluster is neither started nor enabled. Raises `InstallError`.
+    The cluster is neither started nor enabled. Raises Failure.
     """
     if os.geteuid() != 0:
         raise InstallError("the installation must be run as root")
@@ -81,7 +82,7 @@ def install() -> list[str]:
 
 
 def uninstall() -> None:
-    """Undo `install`, but keep the accounts, configuration, state and logs. Raises `InstallError`."""
+    """Undo `install`, but keep the accounts, configuration, state and logs. Raises Failure."""
     _restore_original_units()
     maintainer_script_guard.remove()
     pcs_wrapper.remove()
@@ -99,7 +100,7 @@ def uninstall() -> None:
 def claim() -> list[Path]:
     """Point the cluster command names and systemd units at Pacekeeper, and return the diverted paths.
 
-    Corosync keeps its commands and unit if ha.cf selects it as the cluster stack. Raises `InstallError`.
+    Corosync keeps its commands and unit if ha.cf selects it as the cluster stack. Raises Failure.
     """
     keeps_corosync = _is_on_corosync()
     if compatibility_units.are_placed() and keeps_corosync != compatibility_units.keep_corosync():
@@ -113,7 +114,7 @@ def claim() -> list[Path]:
 def claim_unit() -> None:
     """Make the `heartbeat` unit refer to Pacekeeper before the node starts.
 
-    Also update the command names and units if the cluster stack in ha.cf has changed. Raises `InstallError`.
+    Also update the command names and units if the cluster stack in ha.cf has changed. Raises Failure.
     """
     if compatibility_units.are_placed() and _is_on_corosync() != compatibility_units.keep_corosync():
         claim()
@@ -129,7 +130,7 @@ def release_unit() -> None:
 def release() -> list[Path]:
     """Restore the commands and systemd units of other packages that Pacekeeper replaced, and return their paths.
 
-    Raises `InstallError`.
+    Raises Failure.
     """
     _restore_original_units()
     maintainer_script_guard.remove()
@@ -140,12 +141,12 @@ def release() -> list[Path]:
 
 
 def prepare_console() -> None:
-    """Create the web console's account and, for a pip installation, its unit. Raises `InstallError`."""
+    """Create the web console's account and, for a pip installation, its unit. Raises Failure."""
     try:
         pwd.getpwnam(WEB_USER)
     except KeyError:
-        _run("useradd", "--system", "--user-group", "--home-dir", "/nonexistent", "--no-create-home",
-             "--shell", "/usr/sbin/nologin", WEB_USER)  # fmt: skip
+        run_program(["useradd", "--system", "--user-group", "--home-dir", "/nonexistent", "--no-create-home",
+                     "--shell", "/usr/sbin/nologin", WEB_USER])  # fmt: skip
     try:
         if package_home() is None:
             path = _UNITS / CONSOLE
@@ -175,7 +176,7 @@ def _end_other_engine() -> None:
             "and use 'crm cluster engine' to change the stack"
         )
     if SYSTEMD.is_dir() and (active := [name for name in compatibility_units.installed_units() if _is_up(name)]):
-        _run("systemctl", "stop", *active)
+        systemctl("stop", *active)
 
 
 def _is_up(unit: str) -> bool:
@@ -198,7 +199,7 @@ def _restore_original_units() -> None:
         _change_unit(compatibility_units.restore_originals)
         # systemd may still list the units as active, although the original daemons are not running.
         if active := [name for name in ours if systemd_unit.query_unit(name).active == "active"]:
-            _run("systemctl", "stop", *active)
+            systemctl("stop", *active)
 
 
 def _start_compatibility_units() -> None:
@@ -208,7 +209,7 @@ def _start_compatibility_units() -> None:
     """
     node = systemd_unit.query_unit()
     if node.active == "active" and not node.job:
-        systemd_unit.run_systemctl("--job-mode=fail", "start", *compatibility_units.installed_units())
+        systemctl("--job-mode=fail", "start", *compatibility_units.installed_units(), check=False)
 
 
 def _update_wrappers() -> None:
@@ -244,8 +245,8 @@ def _refresh_names_and_units() -> list[str]:
         compatibility_units.place(keeps_corosync=keeps_corosync)
         try:
             command_links.place(beside_others=True, keeps_corosync=keeps_corosync)
-        except InstallError as error:
-            return [f"some links to Pacekeeper's command-line tools could not be created: {error}"]
+        except Failure as error:
+            return [f"some links to Pacekeeper's command-line tools could not be created: {error}", *error.details]
     return []
 
 
@@ -274,26 +275,17 @@ def _make_accounts() -> None:
     try:
         grp.getgrnam(GROUP)
     except KeyError:
-        _run("groupadd", "--system", GROUP)
+        run_program(["groupadd", "--system", GROUP])
     try:
         pwd.getpwnam(USER)
     except KeyError:
-        _run("useradd", "--system", "--gid", GROUP, "--home-dir", "/var/lib/pacemaker", "--no-create-home",
-             "--shell", "/usr/sbin/nologin", USER)  # fmt: skip
+        run_program(["useradd", "--system", "--gid", GROUP, "--home-dir", "/var/lib/pacemaker", "--no-create-home",
+                     "--shell", "/usr/sbin/nologin", USER])  # fmt: skip
 
 
 def _reload_systemd() -> None:
     if SYSTEMD.is_dir():
-        _run("systemctl", "daemon-reload")
-
-
-def _run(*command: str) -> None:
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-    except OSError as error:
-        raise InstallError(f"cannot run '{' '.join(command)}': {error.strerror}") from None
-    if done.returncode:
-        raise InstallError(f"'{' '.join(command)}' failed: {done.stderr.strip()}")
+        systemctl("daemon-reload")
 
 
 # Old package versions. Each version is installed in `versions/VERSION`, and `current` links to the newest. A running

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import contextlib
 import os
-import subprocess
 from pathlib import Path
 
 from heartbeat import systemd_unit
 from heartbeat.systemd_unit import UNIT, Unit
+from ipc.system.programs import ProgramNotFound, run_program, systemctl
 
 PACEMAKER, COROSYNC = "pacemaker.service", "corosync.service"
 ON_COROSYNC = "heartbeat.service.d/corosync.conf"
@@ -77,7 +77,7 @@ def on_pacemaker_stop() -> str:
 
 def _pass_on(asked: str, node: Unit) -> str:
     order = action_for_node(asked, node, ordered_by=_ordered_by())
-    return systemd_unit.run_systemctl("--no-block", order, UNIT) if order and not _is_by_package() else ""
+    return systemctl("--no-block", order, UNIT, check=False).problem if order and not _is_by_package() else ""
 
 
 def on_node_stop(*, ended_well: bool) -> str:
@@ -94,7 +94,7 @@ def on_node_stop(*, ended_well: bool) -> str:
         return ""
     with contextlib.suppress(OSError):
         _ORDERED_BY.write_text(str(os.getpid()))
-    refusal = systemd_unit.run_systemctl("--no-block", "--job-mode=fail", "stop", unit)
+    refusal = systemctl("--no-block", "--job-mode=fail", "stop", unit, check=False).problem
     if not has_job:
         systemd_unit.wait_while(lambda pacemaker: pacemaker.job == "stop", PACEMAKER, seconds=_FOLLOWS_S_MAX)
     return refusal
@@ -124,6 +124,6 @@ def _is_still_stopping(node: Unit) -> bool:
 
 def _is_by_package() -> bool:
     try:
-        return subprocess.run(["pgrep", "-f", SCRIPT_OF_PACKAGE], capture_output=True, check=False).returncode == 0
-    except FileNotFoundError:
+        return run_program(["pgrep", "-f", SCRIPT_OF_PACKAGE], check=False).code == 0
+    except ProgramNotFound:
         return False

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Sequence
 
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
@@ -14,18 +13,18 @@ from host.joining import corosync_join, initial_config, node_service_control
 from host.joining.config_file_transfer import AUTHKEYS, HA_CF, JoinFiles
 from host.joining.messages import File, Interface
 from host.joining.new_node_client import roll_back_join
+from host.retrying import retry
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from manage.actions.edit_configuration import edit
-from manage.cib_backend import Backend, BackendError
+from manage.cib_backend import Backend
 from manage.configuration.load_objects import load_objects
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
 
 SECRET_BYTES = 32
 RUNS_S_MAX = 120.0
-_POLL_S = 0.1
 
 
 def create_cluster(backend: Backend, entrance: JoinFiles, files: Sequence[File], name: str, engine: Engine) -> None:
@@ -103,16 +102,14 @@ def add_initial_settings(copy: WorkingCopy, name: str) -> None:
 
 def wait_until_it_runs(backend: Backend) -> None:
     """Wait until there is a DC with quorum. Raises Failure on timeout."""
-    until = time.monotonic() + RUNS_S_MAX
-    while True:
-        why = "there is no DC with quorum"
-        try:
-            state = backend.client().state()
-            if state.dc and state.quorate:
-                return
-        except BackendError as error:
-            why = error.text  # the controller is starting
-        if time.monotonic() > until:
-            text = f"the cluster was started but is not ready after {RUNS_S_MAX:.0f} s: {why}"
-            raise Failure(exit_codes.TIMEOUT, text, ("See /var/log/pacekeeper/ha-log for details.",))
-        time.sleep(_POLL_S)
+
+    def require_dc() -> None:
+        state = backend.client().state()  # This fails while the controller is starting.
+        if not (state.dc and state.quorate):
+            raise Failure(exit_codes.UNAVAILABLE, "there is no DC with quorum")
+
+    try:
+        retry(require_dc, RUNS_S_MAX)
+    except Failure as error:
+        text = f"the cluster was started but is not ready after {RUNS_S_MAX:.0f} s: {error.text}"
+        raise Failure(exit_codes.TIMEOUT, text, ("See /var/log/pacekeeper/ha-log for details.",)) from None

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 
 import msgspec
@@ -25,6 +24,7 @@ from host.joining.join_checks import about_pending_edits, about_resolving, same_
 from host.joining.managed_services import managed_services
 from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
 from host.joining.remote_node_admission import remote_names
+from host.retrying import MEMBERSHIP_CHANGING, retry
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
@@ -114,14 +114,10 @@ class MemberAdmission:
 
         After a membership change, retry until all members can answer.
         """
-        until = time.monotonic() + SETTLE_S_MAX
-        while True:
-            try:
-                return {each.node: each.taken for each in self._backend.client().change_files(None, trial=True).members}
-            except ClientError as error:
-                if error.rc not in (exit_codes.UNAVAILABLE, exit_codes.TRY_AGAIN) or time.monotonic() > until:
-                    raise
-                time.sleep(0.2)
+        told = retry(
+            lambda: self._backend.client().change_files(None, trial=True), SETTLE_S_MAX, 0.2, only=MEMBERSHIP_CHANGING
+        )
+        return {each.node: each.taken for each in told.members}
 
     def _fencing_watchdog(self) -> str:
         options = cluster_options(self._backend.parsed())
@@ -207,18 +203,10 @@ class MemberAdmission:
 
     def strike(self, name: str) -> None:
         """Remove a node from the files of all members after a failed join. Retry while the membership is changing."""
-        until = time.monotonic() + GONE_S_MAX
-        while True:
-            try:
-                if self._is_on_corosync:
-                    Rollout(self._backend.client(), force=True).remove(name)
-                else:
-                    self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
-                return
-            except Failure:
-                if time.monotonic() > until:
-                    raise
-                time.sleep(1)
+        if self._is_on_corosync:
+            retry(lambda: Rollout(self._backend.client(), force=True).remove(name), GONE_S_MAX, 1)
+        else:
+            retry(lambda: self._change(RemoveNode(name, addresses=self._enlisted.get(name, ()))), GONE_S_MAX, 1)
 
     def _change(self, change: FileChange, *, trial: bool = False) -> None:
         try:

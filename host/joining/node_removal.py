@@ -16,6 +16,7 @@ from host.joining import firewalld, node_service_control, remoted_control
 from host.joining.config_file_transfer import AUTHKEYS, HA_CF
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import forget_node_name
+from ipc.system.programs import run_program
 
 REMOVED = ".removed"
 """The suffix for retired configuration files. Renaming ha.cf prevents a start but keeps the file for reference."""
@@ -77,7 +78,7 @@ def leave_cluster(directories: NodeDirectories) -> None:
 
 def _close_ports(directories: NodeDirectories, script: str = firewalld.CLOSE) -> None:
     if (record := directories.config / firewalld.RECORD).exists():
-        node_service_control.run_program(["sh", "-s", str(record)], script)
+        run_program(["sh", "-s", record], timeout_s=node_service_control.TIMEOUT_S, stdin=script)
 
 
 def deconfigure_remote(directories: NodeDirectories) -> None:

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
 from pathlib import Path
 
 from heartbeat.systemd_unit import SYSTEMD
 from host.install import compatibility_units
 from host.install.system_setup import claim_unit
-from ipc import entry_points, exit_codes
+from ipc import entry_points
 from ipc.module_command import module_command
-from ipc.tool_error import Failure
+from ipc.system.programs import run_program, systemctl
 
 UNIT = "heartbeat"
 _SCRIPT = Path("/etc/init.d/heartbeat")
@@ -29,22 +28,29 @@ def own_command(module: str) -> list[str]:
 def start() -> None:
     """Start this node. Raises Failure with the error output."""
     claim_unit()
-    run_program(_heartbeat("check"))  # Check first, since systemd would not report the cause.
-    run_program(["systemctl", "start", UNIT] if has_unit() else _heartbeat("start"))
+    run_program(_heartbeat("check"), timeout_s=TIMEOUT_S)  # Check first, since systemd would not report the cause.
+    _control("start", TIMEOUT_S)
 
 
 def stop() -> None:
     """Stop this node. Raises Failure."""
-    run_program(["systemctl", "stop", UNIT] if has_unit() else _heartbeat("stop"), seconds=STOP_S_MAX)
+    _control("stop", STOP_S_MAX)
+
+
+def _control(action: str, timeout_s: float) -> None:
+    if has_unit():
+        systemctl(action, UNIT, timeout_s=timeout_s)
+    else:
+        run_program(_heartbeat(action), timeout_s=timeout_s)
 
 
 def enable(wanted: bool = True) -> bool:
     """Enable or disable the node at boot. Return False if no supported init system is available. Raises Failure."""
     if has_unit():
         others = compatibility_units.NAMES if compatibility_units.are_placed() and not wanted else ()
-        run_program(["systemctl", "enable" if wanted else "disable", UNIT, *others])
+        systemctl("enable" if wanted else "disable", UNIT, *others, timeout_s=TIMEOUT_S)
     elif _SCRIPT.exists() and shutil.which("update-rc.d"):
-        run_program(["update-rc.d", UNIT, "defaults" if wanted else "remove"])
+        run_program(["update-rc.d", UNIT, "defaults" if wanted else "remove"], timeout_s=TIMEOUT_S)
     else:
         return False
     return True
@@ -56,19 +62,4 @@ def _heartbeat(action: str) -> list[str]:
 
 def has_unit(unit: str = UNIT) -> bool:
     """Return whether systemd is running and has the given unit."""
-    return SYSTEMD.is_dir() and _run(["systemctl", "cat", unit]).returncode == 0
-
-
-def run_program(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> str:
-    """Run a command with `given` as its input, and return its output. Raises Failure with the error output."""
-    done = _run(command, given, seconds)
-    if done.returncode:
-        raise Failure(exit_codes.ERROR, f"'{' '.join(command)}' failed", tuple(done.stderr.splitlines()))
-    return done.stdout
-
-
-def _run(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
-    try:
-        return subprocess.run(command, input=given, capture_output=True, text=True, timeout=seconds, check=False)
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise Failure(exit_codes.ERROR, f"'{' '.join(command)}' could not be run: {error}") from None
+    return SYSTEMD.is_dir() and systemctl("cat", unit, check=False, timeout_s=TIMEOUT_S).code == 0

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 import ssl
-import time
 from collections.abc import Iterator
 
 from msgspec.structs import replace
@@ -25,6 +24,7 @@ from host.joining.host_facts import this_machine
 from host.joining.join_checks import same_but_for_case
 from host.joining.managed_services import managed_services
 from host.joining.messages import File, Finding, Machine, Member, RemoteOffer, Welcome
+from host.retrying import retry
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
@@ -168,20 +168,21 @@ class RemoteAdmission:
         return known.address if known is not None else MachineAddress(self._address, REMOTE_PORT)
 
     def _reach(self, known: ConfiguredRemote | None) -> None:
-        place, until = self._endpoint(known), time.monotonic() + ANSWERS_S
-        while trouble := self._connection_error(place):
-            if time.monotonic() > until:
-                text = f"{this_machine().name} cannot connect to {self.name} at {place.host} ({trouble}):"
-                ways = [f"open TCP port {place.port} for all members in the firewall of {self.name}"]
-                if known is not None and place.host != self._address:
-                    setting = (
-                        f"meta {known.launcher} set remote-addr" if known.launcher else f"param {self.name} set server"
-                    )
-                    ways.append(
-                        f"or, if the remote node's address has changed, run 'crm resource {setting} {self._address}'"
-                    )
-                raise Failure(exit_codes.UNAVAILABLE, text, ("; ".join(ways),))
-            time.sleep(0.2)
+        place = self._endpoint(known)
+        retry(lambda: self._require_connection(place, known), ANSWERS_S, 0.2, only=(exit_codes.UNAVAILABLE,))
+
+    def _require_connection(self, place: MachineAddress, known: ConfiguredRemote | None) -> None:
+        if trouble := self._connection_error(place):
+            text = f"{this_machine().name} cannot connect to {self.name} at {place.host} ({trouble}):"
+            ways = [f"open TCP port {place.port} for all members in the firewall of {self.name}"]
+            if known is not None and place.host != self._address:
+                setting = (
+                    f"meta {known.launcher} set remote-addr" if known.launcher else f"param {self.name} set server"
+                )
+                ways.append(
+                    f"or, if the remote node's address has changed, run 'crm resource {setting} {self._address}'"
+                )
+            raise Failure(exit_codes.UNAVAILABLE, text, ("; ".join(ways),))
 
     def _connection_error(self, place: MachineAddress) -> str:
         """Connect to the new remote node and check that it presents the certificate just issued.

@@ -9,18 +9,19 @@ import signal
 import socket
 import struct
 import subprocess
-import time
 
 from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import DEFAULT_PORT, DIRECTORY, machine_context
 from heartbeat.command import KEPT_VARIABLES
 from host.install.system_files import REMOTE
 from host.joining.messages import File
-from host.joining.node_service_control import STOP_S_MAX, has_unit, run_program
+from host.joining.node_service_control import STOP_S_MAX, TIMEOUT_S, has_unit
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
+from ipc.system.programs import systemctl
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 
 SETTINGS = f"{DIRECTORY}/settings"
@@ -59,16 +60,14 @@ def start(directories: NodeDirectories) -> None:
     child, log = None, f"journalctl -u {REMOTE}"
     if has_unit(REMOTE):
         try:
-            run_program(["systemctl", "start", REMOTE])
+            systemctl("start", REMOTE, timeout_s=TIMEOUT_S)
         except Failure:
             raise _no_start(log) from None
     else:
         child, log = _start_without_systemd(directories), str(directories.log / _OUTPUT)
-    until = time.monotonic() + START_S_MAX
-    while not process(directories):
-        if time.monotonic() > until or (child is not None and child.poll() is not None):
-            raise _no_start(log)
-        time.sleep(0.05)
+    wait_for(lambda: process(directories) or (child is not None and child.poll() is not None), START_S_MAX, 0.05)
+    if not process(directories):
+        raise _no_start(log)
     if child is not None:
         child.returncode = 0  # The process is detached, so Popen must not wait for it.
 
@@ -110,7 +109,7 @@ def stop(directories: NodeDirectories) -> None:
     It exits only after the cluster has moved this node's resources away. Raises Failure.
     """
     if has_unit(REMOTE):
-        run_program(["systemctl", "stop", REMOTE], seconds=STOP_S_MAX)
+        systemctl("stop", REMOTE, timeout_s=STOP_S_MAX)
     if not (number := process(directories)):
         return
     try:
@@ -132,5 +131,5 @@ def enable(wanted: bool) -> bool:
     """Enable or disable the remote daemon at boot. Return False if there is no systemd unit. Raises Failure."""
     if not has_unit(REMOTE):
         return False
-    run_program(["systemctl", "enable" if wanted else "disable", REMOTE])
+    systemctl("enable" if wanted else "disable", REMOTE, timeout_s=TIMEOUT_S)
     return True

@@ -20,6 +20,7 @@ from host.joining import node_service_control
 from host.joining.messages import Finding, SbdOffer, Welcome
 from ipc import exit_codes
 from ipc.system.linux_distribution import this_family
+from ipc.system.programs import systemctl
 from ipc.tool_error import Failure
 from manage.actions import sbd, watchdog_devices
 from manage.common.atomic_files import write_atomically
@@ -146,5 +147,5 @@ def roll_back() -> None:
     if _BACKUP.exists():
         sbd.stop_daemons([_HERE])
         if not disks_of(read_settings(_BACKUP.read_text("utf-8", "replace"))):
-            node_service_control.run_program(["systemctl", "disable", "sbd.service"])
+            systemctl("disable", "sbd.service", timeout_s=node_service_control.TIMEOUT_S)
         _BACKUP.replace(SETTINGS)

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from heartbeat.corosync import config_files
 from heartbeat.messages import Engine
-from host.install.errors import InstallError
 from host.install.system_setup import claim
 from host.joining import corosync_join, node_service_control, remoted_control, sbd_join
 from host.joining.config_file_transfer import JoinFiles
@@ -17,6 +16,7 @@ from host.joining.messages import Finding
 from host.joining.new_node_client import roll_back_join
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.tool_error import Failure
 from manage.actions.procedure import ProcedureContext, ProcedureError
 from manage.cib_backend import BackendError
 
@@ -113,10 +113,10 @@ def _enable(context: ProcedureContext, *, is_remote: bool) -> None:
             context.info(
                 f"{names}; the original commands from other packages were renamed (for example to {aside[0]}.distrib)"
             )
-    except InstallError as error:
+    except Failure as error:
         context.warning(
-            f"{error}. Run 'pacekeeper place' to install Pacekeeper's commands. Until then, programs may "
-            "call the tools of another cluster manager"
+            f"{': '.join((error.text, *error.details))}. Run 'pacekeeper place' to install Pacekeeper's commands. "
+            "Until then, programs may call the tools of another cluster manager"
         )
     if not (remoted_control.enable(wanted=True) if is_remote else node_service_control.enable()):
         command = "crm cluster start" if is_remote else "heartbeat start"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -21,6 +20,7 @@ from host.restarting.node_restart import restart_and_wait
 from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.system.programs import run_program
 from manage.actions.procedure import (
     ProcedureContext,
     ProcedureError,
@@ -195,10 +195,7 @@ class ClusterServices(Struct, frozen=True):
         command = (
             [program, *arguments] if program else [sys.executable, "-m", entry_points.HEARTBEAT_COMMAND, *arguments]
         )
-        try:
-            done = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_S, check=False)
-        except (OSError, subprocess.TimeoutExpired) as error:
-            raise ProcedureError(f"'heartbeat {' '.join(arguments)}' could not be run: {error}") from None
-        self.show_local(done.stdout)
-        if done.returncode:
-            raise ProcedureError(f"'heartbeat {' '.join(arguments)}' failed", tuple(done.stderr.splitlines()))
+        done = run_program(command, check=False, timeout_s=COMMAND_TIMEOUT_S)
+        self.show_local(done.output)
+        if done.code:
+            raise ProcedureError(f"'heartbeat {' '.join(arguments)}' failed", tuple(done.errors.splitlines()))

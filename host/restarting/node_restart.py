@@ -10,6 +10,7 @@ from crmd.client import Client, ClientError
 from host.corosync import service_control
 from host.joining import node_service_control
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from manage.actions import cluster_lock
 from manage.actions.procedure import ProcedureError
 from manage.cib_backend import Backend
@@ -17,7 +18,6 @@ from manage.cib_backend import Backend
 REJOIN_S_MAX = 300.0
 _CONTROLLER_S_MAX = 90.0
 """If the local controller is silent for this long, the local node has failed to start."""
-_POLL_S = 0.25
 
 
 class NotRejoined(ProcedureError):
@@ -54,17 +54,22 @@ def restart_and_wait(
 
 
 def _wait_until_rejoined(nodes: Sequence[str], before: dict[str, int], is_ready: Callable[[Client], bool]) -> None:
-    started = answered = time.monotonic()
+    answered = time.monotonic()
     missing = list(nodes)
-    while time.monotonic() < min(started + REJOIN_S_MAX, answered + _CONTROLLER_S_MAX):
+    has_rejoined = False
+
+    def is_decided() -> bool:
+        nonlocal answered, missing, has_rejoined
         with suppress(ClientError), Client.connect() as client:
             now, state, answered = _incarnations(client), client.state(), time.monotonic()
             missing = [node for node in nodes if node not in state.members or now.get(node) in (None, before.get(node))]
             is_isolated = len(now) == 1 < len(before)
-            if not missing and not is_isolated and state.dc and is_ready(client):
-                return
-        time.sleep(_POLL_S)
-    raise NotRejoined(missing or nodes)
+            has_rejoined = not missing and not is_isolated and bool(state.dc) and is_ready(client)
+        return has_rejoined or time.monotonic() >= answered + _CONTROLLER_S_MAX
+
+    wait_for(is_decided, REJOIN_S_MAX, 0.25)
+    if not has_rejoined:
+        raise NotRejoined(missing or nodes)
 
 
 def restart_local_stack(reconfigure: Callable[[], None]) -> None:

@@ -16,6 +16,7 @@ from host.health.upgrade.on_nodes import obstacles
 from host.rolling_restart import checks, maintenance, node_jobs, run_state, service
 from host.rolling_restart.run_state import Event, Run, State
 from host.rolling_restart.steps import Act, Job, Observation, decide, next_phase
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.actions import rolling_restart_record as record
 from manage.cib_backend import LiveBackend
@@ -335,12 +336,16 @@ class Coordinator:
 
 def _publish_stop() -> None:
     """Mark a stopped run in the CIB. This is retried, because the node may still be joining after a boot."""
-    deadline = time.monotonic() + PUBLISH_S
-    while (run := run_state.load()) is not None and run.state == "stopped" and time.monotonic() < deadline:
+
+    def publish() -> bool:
+        if (run := run_state.load()) is None or run.state != "stopped":
+            return True
         with suppress(ClientError), Client.connect() as client:
             client.apply([record.update(run.record)])
-            return
-        time.sleep(RECHECK_S)
+            return True
+        return False
+
+    wait_for(publish, PUBLISH_S, RECHECK_S)
 
 
 def main() -> None:

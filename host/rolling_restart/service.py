@@ -9,16 +9,16 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from heartbeat import systemd_unit
 from host.install.installed_paths import interpreter
 from host.joining.node_service_control import own_command
 from host.rolling_restart import run_state
-from ipc import entry_points, exit_codes
+from ipc import entry_points
 from ipc.files.node_directories import NodeDirectories
-from ipc.tool_error import Failure
+from ipc.system.programs import systemctl
+from ipc.system.waiting import FOREVER, wait_for
 from lrmd.agent_environment import base_environment
 from manage.common.atomic_files import write_atomically
 
@@ -65,9 +65,8 @@ def start() -> None:
     path = base_environment({}, directories, directories.run / "commands")["PATH"]
     text = _TEXT.format(path=_quoted(f"PATH={path}"), command=" ".join(map(_quoted, command())))
     write_atomically(_PATH, text.encode(), 0o644)
-    for action in ("enable", "restart"):
-        if reason := systemd_unit.run_systemctl(action, UNIT):
-            raise Failure(exit_codes.ERROR, f"'systemctl {action} {UNIT}' failed: {reason}")
+    systemctl("enable", UNIT)
+    systemctl("restart", UNIT)
 
 
 def _quoted(word: str) -> str:
@@ -81,8 +80,7 @@ def _start_detached(environment: dict[str, str]) -> None:
             command(), cwd="/", env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             start_new_session=True,
         )  # fmt: skip
-    while process.poll() is None and not run_state.is_locked():
-        time.sleep(0.1)
+    wait_for(lambda: process.poll() is not None or run_state.is_locked(), FOREVER)
     process.returncode = 0  # The process is detached, so Popen must not wait for it.
 
 
@@ -102,5 +100,5 @@ def is_running() -> bool:
 def remove() -> None:
     """Remove the unit, without stopping it."""
     if survives_reboot() and _PATH.exists():
-        systemd_unit.run_systemctl("disable", "--no-reload", UNIT)
+        systemctl("disable", "--no-reload", UNIT, check=False)
         _PATH.unlink(missing_ok=True)

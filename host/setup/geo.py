@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from functools import partial
 
@@ -12,6 +11,7 @@ from host.joining.host_facts import addresses_of
 from host.setup.machine_state import machine_setup
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
+from ipc.system.waiting import wait_for
 from manage.actions import booth_files
 from manage.actions.booth_files import COMMAND_S, CONF, UNIT, BoothFiles
 from manage.actions.edit_configuration import edit, read_copy
@@ -27,7 +27,7 @@ _PROGRAMS = ("/usr/sbin/boothd", "/usr/lib/ocf/resource.d/pacemaker/booth-site")
 _NO_AUTOSTART = f"[ ! -e /lib/systemd/system-generators/booth-generator ] || systemctl mask {UNIT}"
 _DROP_IN = f"/etc/systemd/system/{UNIT}.d/retry.conf"
 _RETRY = b"# At boot, booth exits if its address is not assigned yet.\n[Service]\nRestart=on-failure\nRestartSec=5\n"
-_START_S, _POLL_S = 60.0, 0.5
+_START_S = 60.0
 
 
 def create(
@@ -68,11 +68,8 @@ def set_up_arbitrator(context: ProcedureContext, logins: SshLogins, source: Logi
     # 'systemctl enable' fails with booth 1.0, whose unit has an invalid alias.
     for action in ("unmask", "add-wants multi-user.target", "restart"):
         systemctl([here], *action.split(), UNIT)
-    until = time.monotonic() + _START_S
-    while run_on([here], ["booth", "list"], _START_S)[0].code:
-        if time.monotonic() > until:
-            raise ProcedureError(f"the arbitrator does not respond: run 'journalctl -u {UNIT}' for details")
-        time.sleep(_POLL_S)
+    if not wait_for(lambda: not run_on([here], ["booth", "list"], _START_S)[0].code, _START_S, 0.5):
+        raise ProcedureError(f"the arbitrator does not respond: run 'journalctl -u {UNIT}' for details")
     context.info("the arbitrator is running, and starts at boot")
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from functools import partial
 
@@ -13,6 +12,7 @@ from crmd.client import ClientError
 from host.joining.messages import RemoteOffer
 from host.joining.node_removal import deconfigure_remote
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.waiting import wait_for
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import delete_node_status, remove_node
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
@@ -36,14 +36,16 @@ def report_joined(context: ProcedureContext, offer: RemoteOffer, cluster: str) -
             "the resource that runs this virtual machine"
         )
         return
-    until = time.monotonic() + CONNECTED_S
-    while time.monotonic() < until:
+
+    def is_connected() -> bool:
         with suppress(BackendError, ClientError):
             state = remote_state(context.backend.parsed(), offer.node)
-            if state is not None and state.in_ccm:
-                context.info(f"this machine is the remote node {offer.node} of {cluster}")
-                return
-        time.sleep(0.2)
+            return state is not None and bool(state.in_ccm)
+        return False
+
+    if wait_for(is_connected, CONNECTED_S, 0.2):
+        context.info(f"this machine is the remote node {offer.node} of {cluster}")
+        return
     context.warning(
         f"this machine is registered in {cluster} as {offer.node}, but is not connected yet: run 'crm "
         "status' on a cluster node for the reason"

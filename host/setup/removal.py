@@ -28,12 +28,14 @@ from host.joining.machine_setup import nodes_of_stack
 from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, leave_cluster, retired_paths
 from host.joining.remote_node_admission import remote_names
 from host.joining.setup_steps import warn_offline_nodes
+from host.retrying import MEMBERSHIP_CHANGING, retry
 from host.setup.leave import change_files, evacuate_node, leave_as_member
 from host.setup.machine_state import SetupResult
 from host.setup.remote_nodes import remove_remote_node
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
+from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.actions.cleanup_targets import check_node_is_down, confirm_forced_removal
 from manage.actions.cluster_lock import require_change_allowed
@@ -272,18 +274,14 @@ def _remove_traces(context: ProcedureContext, name: str) -> None:
 
 def _remove_from_corosync_conf(context: ProcedureContext, name: str) -> None:
     """Remove a stopped node from the node list. Retry if its departure interrupts the request."""
-    deadline = time.monotonic() + LEAVE_S_MAX
-    while True:
-        try:
-            rollout = Rollout(context.backend.client())
-            rollout.remove(name)
-            rollout.wait_until_applied()
-            break
-        except Failure as error:
-            # File changes are unavailable until the remaining members have joined the DC again.
-            if error.rc not in (exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE) or time.monotonic() > deadline:
-                raise
-            time.sleep(0.1)
+
+    def remove() -> Rollout:
+        rollout = Rollout(context.backend.client())
+        rollout.remove(name)
+        rollout.wait_until_applied()
+        return rollout
+
+    rollout = retry(remove, LEAVE_S_MAX, only=MEMBERSHIP_CHANGING)
     warn_offline_nodes(context, rollout.off)
     if differing := rollout.with_different_conf:
         raise ProcedureError(f"corosync.conf differs on {', '.join(differing)}: run 'crm corosync push' and 'reload'")
@@ -400,10 +398,7 @@ def _accept_unstopped(context: ProcedureContext, stopped: NodeResult, ha_cf: str
 
 
 def _wait_until_gone(context: ProcedureContext, name: str, seconds: float) -> None:
-    deadline = time.monotonic() + seconds
-    while context.backend.live and name in context.backend.client().state().members:
-        if time.monotonic() > deadline:
-            raise ProcedureError(
-                f"{name} was asked to stop but is still a member: run 'heartbeat status' on it for the reason"
-            )
-        time.sleep(0.1)
+    if context.backend.live and not wait_for(lambda: name not in context.backend.client().state().members, seconds):
+        raise ProcedureError(
+            f"{name} was asked to stop but is still a member: run 'heartbeat status' on it for the reason"
+        )

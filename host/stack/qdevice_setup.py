@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shlex
-import time
 from collections.abc import Sequence
 from contextlib import nullcontext
 
@@ -21,6 +20,7 @@ from host.joining.setup_steps import warn_offline_nodes
 from host.stack import single_node_restart
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
+from ipc.system.waiting import wait_for
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.procedure import (
     ProcedureContext,
@@ -30,7 +30,7 @@ from manage.actions.procedure import (
 from manage.actions.run_on_nodes import STEP_S, NodeResult, run_everywhere, run_on
 from manage.actions.ssh_logins import Login, SshLogins
 
-_VOTES_S, _POLL_S = 60.0, 0.3
+_VOTES_S = 60.0
 _START = ("crm", "cluster", "start")
 """On a running node, this command starts or stops corosync-qdevice to match corosync.conf."""
 
@@ -190,17 +190,17 @@ def _whole_cluster(context: ProcedureContext, *, allow_offline: bool = False) ->
 
 
 def _wait_for_votes(context: ProcedureContext, device: Device) -> None:
-    until = time.monotonic() + _VOTES_S
-    while without := [node for node, ring in Rollout(context.backend.client()).rings.items() if ring.device != "votes"]:
-        if time.monotonic() > until:
-            ways = (
-                "  run 'journalctl -u corosync-qdevice' for the reason; to create a new certificate, "
-                "repeat this command with -F",
-                "  until the device votes, losing a node may stop all resources; to undo, run 'crm "
-                "cluster remove --qdevice'",
-            )
-            raise ProcedureError(f"{device.host} does not vote for {', '.join(without)}", ways)
-        time.sleep(_POLL_S)
+    def without_vote() -> list[str]:
+        return [node for node, ring in Rollout(context.backend.client()).rings.items() if ring.device != "votes"]
+
+    if not wait_for(lambda: not without_vote(), _VOTES_S, 0.3) and (without := without_vote()):
+        ways = (
+            "  run 'journalctl -u corosync-qdevice' for the reason; to create a new certificate, "
+            "repeat this command with -F",
+            "  until the device votes, losing a node may stop all resources; to undo, run 'crm "
+            "cluster remove --qdevice'",
+        )
+        raise ProcedureError(f"{device.host} does not vote for {', '.join(without)}", ways)
 
 
 def program_of(command: str) -> str:

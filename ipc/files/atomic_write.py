@@ -5,13 +5,12 @@ import fcntl
 import os
 import stat
 import struct
-import time
 
 from ipc.files.limited_reading import read_limited
+from ipc.system.waiting import wait_for
 
 LOCK_WAIT_S = 10.0
 """The time after which a lock is ignored, because any user who can read a file could lock it forever."""
-_POLL_S = 0.005
 _FLOCK = struct.Struct("hhqqi")
 
 
@@ -97,15 +96,16 @@ def _lock(descriptor: int, kind: int) -> None:
     flock(1), so users can still run `flock FILE crm ...`.
     """
     whole = _FLOCK.pack(kind, os.SEEK_SET, 0, 0, 0)
-    for _ in range(int(LOCK_WAIT_S / _POLL_S)):
+
+    def take() -> bool:
         try:
             fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, whole)
         except BlockingIOError:
-            time.sleep(_POLL_S)
-        except OSError:
-            return  # a file system without locks
-        else:
-            return
+            return False
+        return True
+
+    with contextlib.suppress(OSError):  # a file system without locks
+        wait_for(take, LOCK_WAIT_S, 0.005)
 
 
 def _sync_directory(directory: str) -> None:

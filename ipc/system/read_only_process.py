@@ -12,6 +12,8 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 
+from ipc.system.programs import run_program
+
 _CREATE_RULESET, _ADD_RULE, _RESTRICT_SELF = 444, 445, 446
 _PATH_BENEATH = 1
 _WRITE_FILE = 1 << 1
@@ -27,7 +29,7 @@ class NoLandlock(Exception):
 def run_read_only(command: Sequence[str], environment: Mapping[str, str], timeout_s: float) -> tuple[int, str]:
     """Return a program's exit code and combined output. Its attempts to write fail with EACCES.
 
-    Raises NoLandlock, OSError or subprocess.SubprocessError.
+    Raises NoLandlock, OSError or ProgramError.
     """
 
     def restrict() -> None:
@@ -39,11 +41,14 @@ def run_read_only(command: Sequence[str], environment: Mapping[str, str], timeou
         stack.callback(os.close, ruleset := _call(_CREATE_RULESET, handled, len(handled), 0))
         stack.callback(os.close, null := os.open(os.devnull, os.O_PATH))
         _call(_ADD_RULE, ruleset, _PATH_BENEATH, struct.pack("=Qi", _WRITE_FILE, null), 0)
-        done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment,
-            cwd="/", timeout=timeout_s, check=False, preexec_fn=restrict,
-        )  # fmt: skip
-    return done.returncode, done.stdout.decode(errors="replace")
+        try:
+            done = run_program(
+                command, check=False, timeout_s=timeout_s, env=environment, cwd="/", stderr=subprocess.STDOUT,
+                preexec_fn=restrict,
+            )  # fmt: skip
+        except subprocess.SubprocessError as error:  # `restrict` failed in the child process.
+            raise NoLandlock(str(error)) from None
+    return done.code, done.output
 
 
 def _call(*arguments: int | bytes) -> int:

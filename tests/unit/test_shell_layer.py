@@ -8,7 +8,7 @@ from tests.run import ROOT
 
 RUNNERS = {
     "run_on", "run_everywhere", "run_process", "through_cluster", "over_ssh", "put_file", "change_file",
-    "systemctl", "run_systemctl", "run_program", "subprocess",
+    "systemctl", "run_program", "subprocess",
     "service_control", "node_service_control", "remoted_control",
 }  # fmt: skip
 ALLOWED = {("configure_load_save.py", "subprocess")}

@@ -224,9 +224,9 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         return
     name, *options = _STATUS[kind]
     done = local_corosync.run_tool(name, options)
-    session.report(Text(done.stdout), done.stdout)
-    if done.returncode and not (kind == "quorum" and done.returncode == _NO_QUORUM):
-        raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'reported a problem'}")
+    session.report(Text(done.output), done.output)
+    if done.code and not (kind == "quorum" and done.code == _NO_QUORUM):
+        raise CommandError(f"{name}: {' '.join(done.errors.split()) or 'reported a problem'}")
 
 
 def reload(session: ShellSession, arguments: list[str]) -> None:

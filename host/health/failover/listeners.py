@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-import subprocess
 from contextlib import suppress
 
 from host.health.failover.node_facts import Listener
 from host.health.failover.requirements import PROGRAM_S
+from ipc.system.programs import ProgramError, run_program
 from ocf.lib import process_search
 from ocf.lib.run_program import SYSTEM_PATH
 
@@ -22,10 +22,9 @@ class Listeners:
         self.all: list[Listener] = []
         self.is_known = False
         self._by_trait: dict[str | int, list[Listener]] = {}
-        with suppress(OSError, ValueError, IndexError, subprocess.SubprocessError):
+        with suppress(OSError, ValueError, IndexError, ProgramError):
             # Unlike /proc/net/tcp, ss skips the established connections in the kernel.
-            output = subprocess.check_output(["ss", "-Hltnp"], env={"PATH": SYSTEM_PATH}, timeout=PROGRAM_S)
-            lines = output.decode(errors="replace").splitlines()
+            lines = run_program(["ss", "-Hltnp"], timeout_s=PROGRAM_S, env={"PATH": SYSTEM_PATH}).output.splitlines()
             for line in lines[:_LISTENERS_MAX]:
                 self._add(line)
             self.is_known = len(lines) <= _LISTENERS_MAX

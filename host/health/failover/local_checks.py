@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -31,6 +30,7 @@ from host.health.service_files.path_rules import is_excluded, split_paths
 from ipc.access.secret_files import MARK, NoSecret, read_secret
 from ipc.access.secret_masking import MASK
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.programs import ProgramError, ProgramTimeout, run_program
 from lrmd.classes.agent_class import AgentNotFound, Launch
 from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
@@ -99,12 +99,12 @@ def check_local_node(cluster: Cluster, node: Node, deadline: float, scope: Scope
 
 def _bmc_address() -> str:
     """Ask this machine's BMC for its IPv4 address through the kernel's driver. Return "" if that is impossible."""
-    with suppress(OSError, subprocess.SubprocessError):
+    with suppress(ProgramError):
         if any(map(os.path.exists, _BMC_DEVICES)):
-            command, environment = ["ipmitool", "-I", "open", "lan", "print"], {"PATH": SYSTEM_PATH}
-            done = subprocess.run(command, env=environment, capture_output=True, timeout=PROGRAM_S, check=False)
-            if found := re.search(rb"^IP Address\s*: ([1-9][\d.]+)", done.stdout, re.MULTILINE):
-                return found[1].decode()
+            command = ["ipmitool", "-I", "open", "lan", "print"]
+            done = run_program(command, check=False, timeout_s=PROGRAM_S, env={"PATH": SYSTEM_PATH})
+            if found := re.search(r"^IP Address\s*: ([1-9][\d.]+)", done.output, re.MULTILINE):
+                return found[1]
     return ""
 
 
@@ -156,9 +156,9 @@ class _LocalChecks:
             self._check(needs, primitive, self._without_secrets(needs, self._starts[primitive]))
         except AgentNotFound as error:
             needs.report("agent", primitive.type, f"the agent is unusable ({error})")
-        except subprocess.TimeoutExpired:
+        except ProgramTimeout:
             needs.report("inspection", "", f"a check did not finish within {PROGRAM_S:g} s", "not-checked")
-        except (OSError, ValueError, AgentError, subprocess.SubprocessError) as error:
+        except (OSError, ValueError, AgentError, ProgramError) as error:
             needs.report("inspection", "", "a check could not be run", "not-checked", str(error))
         unmet = [
             replace(each, subject=_short(each.subject), text=_short(each.text), output=_short(each.output))

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import pwd
 import shutil
-import subprocess
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import PurePath
 
 from host.health.failover.node_facts import Certainty, ResourceFacts, Unmet
+from ipc.system.programs import run_program
 from ocf.lib.run_program import SYSTEM_PATH
 
 PROGRAM_S = 5.0
@@ -123,7 +123,7 @@ def _can_read(account: pwd.struct_passwd, path: str) -> bool:
     if account.pw_uid == os.geteuid():
         return os.access(path, os.R_OK)
     groups = os.getgrouplist(account.pw_name, account.pw_gid)
-    return not subprocess.run(
+    return not run_program(
         ["test", "-r", path], user=account.pw_uid, group=account.pw_gid, extra_groups=groups,
-        env={"PATH": SYSTEM_PATH}, timeout=PROGRAM_S, check=False,
-    ).returncode  # fmt: skip
+        env={"PATH": SYSTEM_PATH}, timeout_s=PROGRAM_S, check=False,
+    ).code  # fmt: skip

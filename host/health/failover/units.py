@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from string import Template
 
 from host.health.failover import servers
 from host.health.failover.requirements import PROGRAM_S, Requirements
+from ipc.system.programs import ProgramError, systemctl
 from ocf import apache
 from ocf.agent import Call
 
@@ -31,12 +31,11 @@ _LOAD_ERRORS = {"not-found": "does not exist", "masked": "is masked"}
 
 def read_units(names: Sequence[str]) -> dict[str, Unit]:
     """Query systemd once for all units. The result is empty if the query fails."""
-    command = ["systemctl", "show", f"--property={_PROPERTIES}", "--", *names]
     units: dict[str, Unit] = {}
     if not names:
         return units
-    with suppress(OSError, ValueError, subprocess.SubprocessError):
-        output = subprocess.run(command, capture_output=True, timeout=PROGRAM_S, check=True).stdout
+    with suppress(ValueError, ProgramError):
+        output = systemctl("show", f"--property={_PROPERTIES}", "--", *names, timeout_s=PROGRAM_S).raw_output
         for name, block in zip(names, os.fsdecode(output).split("\n\n"), strict=True):
             for key, _, value in (line.partition("=") for line in block.splitlines()):
                 if value:

@@ -9,7 +9,6 @@ import os
 import pwd
 import re
 import stat
-import subprocess
 import time
 import zlib
 from collections.abc import Iterator
@@ -33,6 +32,7 @@ from host.health.service_files.items import (
     State,
 )
 from host.health.service_files.path_rules import is_excluded, may_be_database, network_mounts, token_pattern, walk
+from ipc.system.programs import ProgramError, run_program
 from ocf.lib.block_devices import path_of
 from ocf.lib.mounts import is_within
 from ocf.lib.run_program import SYSTEM_PATH
@@ -94,8 +94,8 @@ class Examiner:
             state = self._state_of(item)
         except OSError as error:
             return Examined(not_checked=error.strerror or "it cannot be read")
-        except subprocess.SubprocessError:
-            return Examined(not_checked="the query did not finish")
+        except ProgramError as error:
+            return Examined(not_checked=error.text)
         return Examined({os.fsencode(item.name): state} if state else {})
 
     def _examine_path(self, item: Item) -> Examined:
@@ -224,5 +224,4 @@ def _filesystem_uuid(device: str) -> str:
 
 
 def _output(*command: str) -> str:
-    done = subprocess.run(command, env={"PATH": SYSTEM_PATH}, capture_output=True, timeout=_PROGRAM_S, check=False)
-    return done.stdout.decode(errors="replace").strip()
+    return run_program(command, check=False, timeout_s=_PROGRAM_S, env={"PATH": SYSTEM_PATH}).output.strip()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import stat
-import subprocess
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
@@ -16,6 +15,7 @@ from host.health.failover.requirements import PROGRAM_S
 from host.health.failover.units import Unit, command_lines, environment_files, has_own_files, read_units
 from host.health.service_files.items import Item
 from host.health.service_files.listing import FileList
+from ipc.system.programs import run_program
 from ocf.lib import process_table
 from ocf.lib.process_table import ProcessInfo
 from ocf.lib.run_program import SYSTEM_PATH
@@ -52,7 +52,7 @@ class RunningSystem:
     @cached_property
     def servers(self) -> dict[str, str]:
         """The unit that listens on each Unix socket and TCP port."""
-        output = subprocess.check_output(["ss", "-Hltxnp"], env={"PATH": SYSTEM_PATH}, timeout=PROGRAM_S)
+        output = run_program(["ss", "-Hltxnp"], timeout_s=PROGRAM_S, env={"PATH": SYSTEM_PATH}).raw_output
         found = {}
         for line in os.fsdecode(output).splitlines():
             address, pid = line.split()[4], re.search(r"pid=(\d+)", line)

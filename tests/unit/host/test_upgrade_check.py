@@ -75,7 +75,7 @@ def test_node_options_of_drop_ins_are_checked_unless_they_are_overridden(monkeyp
         f'Environment=PCMK_fail_fast=x "PCMK_panic_action=a b"\nEnvironmentFiles={tmp_path}/opt* (ignore_errors=yes)\n'
     )
     monkeypatch.setattr(systemd_unit, "SYSTEMD", tmp_path)
-    monkeypatch.setattr(systemd_unit, "_systemctl", lambda *words: subprocess.CompletedProcess(words, 0, shown))
+    monkeypatch.setattr(systemd_unit, "_query", lambda *_: shown)
     first, second = check_node_options(NodeDirectories.from_environment({}))[1]
     assert "invalid PCMK_panic_action 'a b'" in first
     assert second.startswith(f"{tmp_path}/options:2: invalid")

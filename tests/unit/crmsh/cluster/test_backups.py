@@ -109,7 +109,7 @@ def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     done: list[str] = []
     monkeypatch.setattr(node_service_control, "start", lambda: done.append("start"))
     monkeypatch.setattr(node_service_control, "stop", lambda: done.append("stop"))
-    monkeypatch.setattr(node_service_control, "run_program", lambda command: done.append(" ".join(command)))
+    monkeypatch.setattr(restoring, "systemctl", lambda *words, **_: done.append(" ".join(("systemctl", *words))))
     monkeypatch.setattr(new_node_client, "release_unit", lambda: None)
     monkeypatch.setattr(restoring.service_control, "stop", lambda: done.append("stop corosync"))
     monkeypatch.setattr(restoring.service_control, "sync_qdevice", lambda: None)
