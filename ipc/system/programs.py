@@ -59,7 +59,7 @@ def run_program(
     Raises ProgramError if the program cannot be started or times out. With `check`, also raises it for an exit status
     other than 0. The message quotes the command, so pass secrets through `stdin` or `env`.
     """
-    shown = shlex.join(map(os.fspath, command))
+    shown = shlex.join(os.fspath(word) for word in command)
     given = os.fsencode(stdin)
     streams: dict[str, Any] = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     try:
