@@ -11,7 +11,6 @@ import hashlib
 import os
 import re
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Iterator, Mapping
@@ -24,6 +23,7 @@ from host.install import cib_schemas, man_pages
 from host.install.installed_paths import OWN_GRAMMARS, SHARED
 from host.install.system_files import mode_of, settings, units
 from ipc.system.linux_distribution import Family
+from ipc.system.programs import ProgramError, run_program
 
 NAME = "pacekeeper"
 HOME = Path("/usr/lib/pacekeeper")
@@ -108,10 +108,9 @@ def changes() -> str:
 def _git(*arguments: str) -> str:
     """Return the output of a git command, or an empty string outside a git checkout."""
     try:
-        done = subprocess.run(["git", "-C", SOURCES, *arguments], capture_output=True, text=True, check=False)
-    except FileNotFoundError:
+        return run_program(["git", "-C", SOURCES, *arguments]).output.strip()
+    except ProgramError:
         return ""
-    return done.stdout.strip()
 
 
 def _version(changed_at: int) -> str:

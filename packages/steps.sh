@@ -8,16 +8,28 @@ add_version() {
     cp -alf "$1/." "$home/versions/$version/"
 }
 
-# Nothing is started or enabled. The console and the arbiter run no resources, so an upgrade restarts them if they run.
+# Fails before any file is replaced, because the next start of a daemon would use the new version.
+require_supported_release() {
+    installed=$(readlink "$home/current") || return 0
+    case $installed in
+    versions/0.* | versions/1.[01].*)
+        echo "Pacekeeper ${installed#versions/} cannot be upgraded to $version directly. Nothing was changed." >&2
+        echo "Install 1.2 on all machines first, and restart the cluster software with it." >&2
+        return 1
+        ;;
+    esac
+}
+
+# Nothing is started or enabled.
 use_version() {
     previous=$(readlink "$home/current") || true
-    # This comes first, so that a repeated installation does not lose the information.
-    case $previous in
-    versions/0.1.*) "$home/versions/$version/bin/pacekeeper" compatibility --if-unset 0.1 ;;
-    esac
     ln -sfn "versions/$version" "$home/.current"
     mv -fT "$home/.current" "$home/current"
     "$home/current/bin/pacekeeper" install
+}
+
+# The console and the arbiter run no resources, so an upgrade restarts them if they run.
+restart_console_and_arbiter() {
     if [ -n "$previous" ] && [ "$previous" != "versions/$version" ] && [ -d /run/systemd/system ]; then
         for unit in pacekeeper-console.service heartbeat-arbiter.service; do
             systemctl try-restart "$unit" || echo "WARNING: $unit did not restart. Run 'systemctl status $unit'." >&2

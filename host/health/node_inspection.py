@@ -118,7 +118,7 @@ def inspect_nodes(backend: Backend, told: Sequence[Finding]) -> Inspection:
     with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         sights = dict(zip(names, pool.map(partial(_ask, document), names), strict=True))
     merged: dict[bytes, tuple[Finding, list[str]]] = {}
-    versions = {name: each.version for name in names if name not in members for each in sights[name] if each.own}
+    versions = _reported_versions({name: seen for name, seen in sights.items() if name not in members})
     result = Inspection([], _failover_facts(sights), set(), versions)
     for name, seen in sights.items():
         for finding in (sight.finding for sight in seen if sight.finding is not None):
@@ -192,6 +192,16 @@ def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
     text, summary = (each.replace("{}", listed(nodes), 1) for each in (finding.text, finding.summary or finding.text))
     code, facts = finding.code or "surroundings.other", {**finding.facts, "nodes": tuple(nodes)}
     return msgspec.structs.replace(finding, text=text, summary=summary, code=code, facts=facts)
+
+
+def versions_by_node(document: Document, nodes: Sequence[str]) -> dict[str, str]:
+    """Ask nodes for the version that they run. Nodes that do not answer are omitted."""
+    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
+        return _reported_versions(dict(zip(nodes, pool.map(partial(_ask, document), nodes), strict=True)))
+
+
+def _reported_versions(observations: dict[str, list[Observation]]) -> dict[str, str]:
+    return {name: each.version for name, seen in observations.items() for each in seen if each.own}
 
 
 def addresses_by_node(document: Document, nodes: Sequence[str]) -> dict[str, tuple[str, ...]]:

@@ -7,7 +7,6 @@ import hashlib
 import os
 import re
 import shutil
-import subprocess
 import sys
 import time
 from pathlib import Path
@@ -16,6 +15,7 @@ from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, bundled_packages, 
 
 from host.install import system_setup
 from ipc.system.linux_distribution import DEBIAN
+from ipc.system.programs import run_program
 
 SOURCES = Path(__file__).parent
 
@@ -37,10 +37,8 @@ def build(scratch: Path, target: Path) -> Path:
         contents.below(directory).chmod(mode)
     _add_documents(contents)
     _add_control(contents, changeable)
-    made = subprocess.run(
-        ["dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", contents.root, target],
-        check=True, capture_output=True, text=True, env=contents.environment_of_tools() | {"LC_ALL": "C"},
-    ).stdout  # fmt: skip
+    command = ["dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", contents.root, target]
+    made = run_program(command, env=contents.environment_of_tools() | {"LC_ALL": "C"}).output
     return Path(re.findall(r"'([^']*\.deb)'", made)[0])
 
 
@@ -57,13 +55,13 @@ def _add_documents(contents: Contents) -> None:
 def _add_control(contents: Contents, changeable: list[Path]) -> None:
     files = sorted(path for path in contents.root.rglob("*") if path.is_file() and not path.is_symlink())
     sums = [f"{hashlib.md5(path.read_bytes()).hexdigest()}  {path.relative_to(contents.root)}\n" for path in files]
-    architecture = subprocess.run(["dpkg", "--print-architecture"], capture_output=True, text=True, check=True).stdout
+    architecture = run_program(["dpkg", "--print-architecture"]).output
     values = {
         "ARCHITECTURE": architecture.strip(),
         "SIZE": str(sum(path.stat().st_size for path in files) // 1024),
         "STEPS": contents.steps(),
     }
-    for name in ("control", "triggers", "postinst", "prerm", "postrm"):
+    for name in ("control", "triggers", "preinst", "postinst", "prerm", "postrm"):
         contents.write(Path("/DEBIAN") / name, contents.filled(SOURCES / name, values))
     contents.write(Path("/DEBIAN/md5sums"), "".join(sums))
     contents.write(Path("/DEBIAN/conffiles"), "".join(f"{path}\n" for path in changeable))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +15,7 @@ from host.install.compatibility_units import NAMES
 from host.install.file_diversions import OWN_LIST
 from host.install.installed_paths import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
 from ipc.system.linux_distribution import FEDORA
+from ipc.system.programs import run_program
 
 _HERE = Path(__file__).parent
 _UNITS = Path("/usr/lib/systemd/system")
@@ -50,9 +50,9 @@ def build(scratch: Path, target: Path) -> Path:
     spec.write_text(contents.filled(_HERE / spec.name, values), encoding="utf-8")
     macros = {"_topdir": scratch / "top", "_rpmdir": scratch / "made", "laid_out": contents.root}
     command = ["rpmbuild", "-bb", "--quiet", *(f"--define={name} {value}" for name, value in macros.items()), str(spec)]
-    done = subprocess.run(command, capture_output=True, text=True, check=False, env=contents.environment_of_tools())
-    if done.returncode:
-        sys.exit(f"run: rpmbuild has failed:\n{done.stdout}{done.stderr}")
+    done = run_program(command, check=False, env=contents.environment_of_tools())
+    if done.code:
+        sys.exit(f"run: rpmbuild has failed:\n{done.output}{done.errors}")
     (made,) = (scratch / "made").rglob("*.rpm")
     return Path(shutil.move(made, target / made.name))
 

@@ -22,6 +22,7 @@ Group: System Environment/Daemons
 # The bundled libraries are private, and package names differ between distributions.
 AutoReqProv: no
 Requires: /usr/bin/@PYTHON@, glibc >= @GLIBC@, (libgcc or libgcc_s1), (procps-ng or procps), (shadow-utils or shadow)
+Requires(pre): coreutils
 Requires(post): /usr/bin/@PYTHON@, coreutils, grep, (shadow-utils or shadow), (policycoreutils if selinux-policy)
 Requires(preun): /usr/bin/@PYTHON@, coreutils, grep
 Requires(postun): coreutils
@@ -45,6 +46,11 @@ The dual-licensed grandalf is distributed under the Eclipse Public License 1.0.
 mkdir -p "%{buildroot}"
 cp -a "%{laid_out}/." "%{buildroot}/"
 
+%pre
+set -e
+@STEPS@
+[ "$1" = 1 ] || require_supported_release
+
 %post
 set -e
 @STEPS@
@@ -54,6 +60,7 @@ add_version "$home/packaged/$version"
 use_version
 "$home/label"
 [ "$1" = 1 ] || check_upgrade
+restart_console_and_arbiter
 
 %preun
 set -e

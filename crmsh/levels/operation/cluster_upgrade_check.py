@@ -7,7 +7,7 @@ import time
 from cib.configuration import voters
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import require_live_cib
-from host.health.upgrade.on_nodes import UNSUPPORTED, UpgradeFindings, check_upgrade, obstacles, require_root
+from host.health.upgrade.on_nodes import UpgradeFindings, check_upgrade, obstacles, require_root
 from host.joining.machine_setup import reject_on_remote_node
 from manage.status.display_words import finding_lines
 
@@ -20,5 +20,5 @@ def upgrade_check(session: ShellSession, arguments: list[str]) -> None:
     require_root()
     found = check_upgrade(members)
     session.report(UpgradeFindings(found), finding_lines(found, int(time.time())))
-    if obstacles(found) or any(each.code == UNSUPPORTED for each in found):
+    if obstacles(found):
         raise CommandError("the cluster is not ready for the upgrade")

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from host.health.upgrade.changed_settings import dc_runs_0_1
 from host.health.upgrade.on_nodes import NOT_RUN
 from ipc.access.secret_masking import MASK
 from lrmd.agent_environment import exit_reason
@@ -92,16 +91,12 @@ def _try_agent(cluster: Cluster, primitive: Resource, node: Node, deadline: floa
 
 
 def about_boot_addresses(document: Document, node: Node) -> Iterator[Finding]:
-    """Report the virtual IPs that this node also adds at boot.
-
-    Version 0.1.0 recovered from such a boot. The installed agent does so only on the node that now has the address.
-    """
-    running = {each.base_id for each in node.running}
+    """Report the virtual IPs that this node also adds at boot."""
     resources = virtual_ips(document.root)
     for each in static_addresses():
         if each.ip in resources and each.interface != "lo":
             yield Finding.of(
-                WRONG if dc_runs_0_1(document) and resources[each.ip] not in running else RISK,
+                RISK,
                 "upgrade.boot-address",
                 f"the virtual IP {each.ip} of {resources[each.ip]} is also in {each.file} on {node.name}",
                 "a reboot of that node would interrupt or stop the service",

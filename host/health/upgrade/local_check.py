@@ -9,8 +9,9 @@ from cib.document import Document
 from crmd.client import ClientError
 from heartbeat.preflight_checks import next_boot_errors
 from host.health.upgrade.agents import about_agents, about_boot_addresses
-from host.health.upgrade.changed_settings import about_changed_settings
 from host.health.upgrade.on_nodes import NOT_RUN
+from host.health.upgrade.supported_releases import about_unsupported_releases
+from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.actions.maintenance_end import steps_when_managed
@@ -35,11 +36,11 @@ def check_local_upgrade(backend: Backend) -> list[Finding]:
     try:
         backend.client().wait_idle(IDLE_MS)
         document = Document.from_bytes(backend.read(), "the CIB")
-        found = list(_findings(document, name, deadline))
+        found = list(_findings(backend, document, name, deadline))
         if any(each.level == WRONG for each in found):  # A resource may have moved during the check.
             backend.client().wait_idle(IDLE_MS)
             if (current := Document.from_bytes(backend.read(), "the CIB")).root.items() != document.root.items():
-                found = list(_findings(current, name, deadline))
+                found = list(_findings(backend, current, name, deadline))
     except ClientError as error:
         return [
             Finding.of(UNSEEN, NOT_RUN, f"the upgrade check on {name} needs an idle cluster", error.text, node=name)
@@ -50,17 +51,23 @@ def check_local_upgrade(backend: Backend) -> list[Finding]:
     return by_severity(found)
 
 
-def _findings(document: Document, name: str, deadline: float) -> Iterator[Finding]:
+def _findings(backend: Backend, document: Document, name: str, deadline: float) -> Iterator[Finding]:
     cluster = cluster_of(document, int(time.time()))
     if (node := find_node(cluster, name, name)) is None or not node.online:
         yield Finding.of(UNSEEN, NOT_RUN, f"the upgrade check needs {name} to be online", node=name)
         return
+    directories = NodeDirectories.from_environment()
+    if level := stored_level(directories):
+        remedy = advise(LEVEL_ADVICE, "rm", str(directories.config / LEVEL_FILE), on=name)
+        yield Finding.of(WRONG, "upgrade.compatibility-level", f"on {name}, {level}", remedy=remedy, node=name)
     if not node.is_remote_kind:  # A remote node neither schedules nor fences, and sees a filtered CIB.
-        for error in next_boot_errors(NodeDirectories.from_environment(), name):
+        if unsupported := list(about_unsupported_releases(backend.client(), document, name)):
+            yield from unsupported
+            return  # The other checks assume the behaviour of 1.2.
+        for error in next_boot_errors(directories, name):
             summary = f"the cluster software on {name} would not start"
             yield Finding.of(WRONG, "upgrade.cannot-start", summary, error, node=name)
         yield from _about_configuration(document)
-        yield from about_changed_settings(document, name)
     yield from about_boot_addresses(document, node)
     yield from about_agents(document, cluster, node, deadline)
 

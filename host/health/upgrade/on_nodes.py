@@ -24,7 +24,7 @@ from manage.common.suggested_fix import advise
 from manage.status.health_check_results import by_severity
 from manage.status.health_finding import RISK, UNSEEN, WRONG, Finding
 
-NOT_RUN, UNSUPPORTED = "upgrade.not-run", "upgrade.unsupported"
+NOT_RUN = "upgrade.not-run"
 ANSWER_S = 150
 _HEALTH_S = 30
 _SCRIPT = f"""\
@@ -78,10 +78,6 @@ def about_pending_upgrade(members: Sequence[NodeFiles]) -> list[Finding]:
 
 
 def _findings(ran: NodeResult) -> list[Finding]:
-    if ran.code == exit_codes.USAGE:
-        summary = f"the version that is installed on {ran.node} has no upgrade check"
-        remedy = advise("Unless this is a downgrade, install the new package there")
-        return [Finding.of(RISK, UNSUPPORTED, summary, remedy=remedy, node=ran.node)]
     try:
         return from_json(ran.out.encode(), UpgradeFindings).findings
     except msgspec.MsgspecError:

@@ -17,14 +17,12 @@ def about_other_versions(members: Sequence[NodeFiles], remote_versions: Mapping[
     if len({each.version for each in snapshots}) != 1:
         return
     wanted = snapshots[0].version
-    # Releases before 1.2 report no version. Such a machine may match members that still run one of them.
-    matching = (wanted, "") if wanted.startswith(("0.", "1.0.", "1.1.")) else (wanted,)
     for node, version in remote_versions.items():
-        if version not in matching:
+        if version != wanted:
             instruction = f"Install the members' version on {node}, put that node in maintenance, and restart it"
             yield _finding(node, version, wanted, advise(instruction, "crm cluster restart", on=node), node)
     for name, version in dict(pair for each in snapshots for pair in each.arbiter_version.items()).items():
-        if version not in matching:
+        if version != wanted:
             instruction = f"Install the members' version on {name}, and restart the arbiter"
             yield _finding(
                 f"the arbiter {name}", version, wanted, advise(instruction, "systemctl restart", UNIT, on=name)
@@ -32,6 +30,6 @@ def about_other_versions(members: Sequence[NodeFiles], remote_versions: Mapping[
 
 
 def _finding(subject: str, version: str, wanted: str, remedy: Remedy, node: str = "") -> Finding:
-    running = f"version {one_line(version, 100)}" if version else "version 1.1.0 or older"
+    running = f"version {one_line(version, 100)}" if version else "an unknown version"
     summary = f"{subject} runs {running}, but the members run version {wanted}"
     return Finding.of(RISK, "upgrade.other-version", summary, remedy=remedy, node=node)

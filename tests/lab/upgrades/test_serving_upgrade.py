@@ -1,4 +1,4 @@
-"""Upgrades released packages under a client's load, with the upgrade check and the command of upgrade.md."""
+"""Upgrades the package of release 1.2 under a client's load, with the upgrade check and the command of upgrade.md."""
 
 import json
 import sys
@@ -11,7 +11,7 @@ from tests.lab import debian_package
 from tests.lab.debian_site import machines
 from tests.lab.manual_service import starts
 from tests.lab.plain_site import join_line
-from tests.lab.released import RELEASES
+from tests.lab.released import RELEASE_1_1
 from tests.lab.services.test_postgresql_manual import SHOP, sql, wait_served
 from tests.lab.upgrades.test_upgrade_page import versions
 from tests.manual import block
@@ -19,7 +19,6 @@ from tests.manual import block
 WATCHED = ("docs/user/upgrade.md", "packages/", "host/rolling_restart/", "host/health/upgrade/", "ocf/IPaddr2.py")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-V0_1, V1_0, V1_1 = RELEASES[2:5]
 AT_BOOT, ONLY = ADDRESSES = ("172.16.20.100", "198.51.100.5")
 """Two virtual IPs that look permanent: one is in the boot configuration, and one is its interface's only address."""
 PUBLIC_LINK = """\
@@ -33,6 +32,9 @@ NODE_OPTION = """\
 mkdir -p /etc/systemd/system/heartbeat.service.d; echo PCMK_node_start_state={} >/etc/default/adopted
 printf '[Service]\\nEnvironmentFile=-/etc/default/adopted\\n' >/etc/systemd/system/heartbeat.service.d/adopted.conf
 systemctl daemon-reload
+"""
+TO_UTF_16 = """\
+cd /etc/ha.d; for file in ha.cf authkeys; do iconv -t utf-16 $file >/run/converted; cat /run/converted >$file; done
 """
 MONITOR = "op monitor interval=10s timeout=60s"
 SERVICE = f"""\
@@ -100,32 +102,27 @@ def assert_addresses_move(site):
 
 @pytest.mark.long(seconds=200, watches=WATCHED)
 @pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
-@pytest.mark.parametrize("commit", [V0_1, V1_0], ids=lambda commit: commit[:8])
-def test_no_request_fails(commit, engine):
+def test_no_request_fails(engine):
     with machines(packages=["corosync"] if engine == "corosync" else []) as site:
         site.everywhere(PUBLIC_LINK + ("systemctl disable --now corosync" if engine == "corosync" else ""))
-        site.install(package=debian_package.of_release(commit))
+        site.install(package=debian_package.of_release())
         site.form(engine=engine)
         site.configure(SERVICE)
         assert site.wait_running("one") == "node1"
         site.do(BOOT_CONFIGURATION)
-        site.everywhere(NODE_OPTION.format("standby"))
+        site.everywhere(TO_UTF_16)
         old, install = versions(site), installation(site, debian_package.current())
         with no_failed_request(site):
             assert f"{AT_BOOT} of listed is also in /etc/network/interfaces" in site.do(install)
-            assert "node2 has no upgrade check" in site.ask("crm cluster upgrade-check")
-            site.do(install, "node2")
-            assert site.everywhere("pacekeeper compatibility") == ["0.1\n" if commit == V0_1 else "1.0\n"] * 2
+            assert "converted /etc/ha.d/authkeys from UTF-16" in site.do(install, "node2")
             site.do(block("upgrade.md", "Check all members"))
             site.do(block("upgrade.md", "Then restart the members"))
-            assert "restored standby" not in site.do("crm cluster rolling-restart --status")
             assert len(versions(site) | old) == 2
             assert versions(site).isdisjoint(old)
             assert findings(site, "crm cluster health --json") == set()
-            if commit == V1_0:
-                older = site.bring(debian_package.of_release(V1_0))
-                site.do(block("upgrade.md", "## Downgrading").replacing({"/root/older.deb": older}))
-                assert versions(site) == old
+            older = site.bring(debian_package.of_release())
+            site.do(block("upgrade.md", "## Downgrading").replacing({"/root/older.deb": older}))
+            assert versions(site) == old
         assert (starts(site), site.lab.fencings) == (1, [])
         assert_addresses_move(site)
 
@@ -171,7 +168,7 @@ def versions_in_use(site, names=()):
 def test_no_request_fails_with_postgresql_the_console_and_transient_attributes(engine):
     with machines(packages=["corosync"] if engine == "corosync" else []) as site:
         site.everywhere(PUBLIC_LINK + ("systemctl disable --now corosync" if engine == "corosync" else ""))
-        site.install(package=debian_package.of_release(V1_1))
+        site.install(package=debian_package.of_release())
         site.form(engine=engine)
         site.everywhere("crm console enable; attrd_updater -n licence -U valid")
         site.configure(SERVICE + ATTRIBUTE)
@@ -187,7 +184,7 @@ def test_no_request_fails_with_postgresql_the_console_and_transient_attributes(e
             site.everywhere(installation(site, debian_package.current()))
             site.do(block("upgrade.md", "Check all members"))
             site.do(block("upgrade.md", "Then restart the members"))
-            site.says("crm cluster health", "well   db is replicated from node1 to", "is synchronous")
+            site.says("crm cluster health", "db is replicated from node1 to", "is synchronous")
 
         for name in site.names:
             site.says("ss -Hltn", ":7630", on=name)
@@ -208,7 +205,7 @@ def test_health_names_a_remote_node_and_an_arbiter_until_they_are_upgraded():
     members, remote, arbiter = ("node1", "node2"), "node3", "node4"
     with machines(4, packages=["openssh-server"]) as site:
         site.allow_ssh()
-        site.install(package=debian_package.of_release(V1_1))
+        site.install(package=debian_package.of_release())
         site.form(members)
         site.do(f"pacekeeper {join_line(site.do(f'crm cluster add --remote {remote}'))} -y", remote)
         site.do("install -Dm 600 /dev/stdin /etc/ha.d/authkeys", arbiter, stdin=site.do("cat /etc/ha.d/authkeys"))
@@ -239,45 +236,48 @@ def test_health_names_a_remote_node_and_an_arbiter_until_they_are_upgraded():
         assert (starts(site), site.lab.fencings) == (1, [])
 
 
-REJECTED = f"""\
-primitive data ocf:pacekeeper:Filesystem device=/lab/disk directory=/data fstype=ext4 options=ro,loop {MONITOR}
-clone readers data
-location no-loop-devices readers rule -inf: defined #uname
-primitive system ocf:pacekeeper:Filesystem device=tmpfs directory=/efi fstype=tmpfs {MONITOR}
-location home system 100: node1
-primitive listed ocf:pacekeeper:IPaddr2 ip={AT_BOOT} {MONITOR}
-location away listed inf: node2
-primitive spare stonith:fence_lab socket=/lab/power pcmk_host_list=node2 action=off
-"""
-LEVELS = "".join(
-    f'<fencing-level id="by-{each}" target="node2" index="1" devices="{each}"/>' for each in ("power", "spare")
-)
+@pytest.mark.long(seconds=90, watches=WATCHED)
+def test_the_check_names_a_stored_level_and_a_node_that_would_not_start():
+    with machines() as site:
+        site.install(package=debian_package.of_release())
+        site.form()
+        site.configure(f"primitive one ocf:lab:Logged lab=/lab {MONITOR}")
+        site.wait_running("one")
+        site.do("pacekeeper compatibility 0.1\n" + NODE_OPTION.format("sleeping"))
+        old, install = versions(site), installation(site, debian_package.current())
+
+        output = site.do(install)
+        assert "compatibility level '0.1'" in output
+        assert "Do not restart this node" in output
+        assert "Do not restart this node" not in site.do(install, "node2")
+        harmful = ("upgrade.compatibility-level", "upgrade.cannot-start")
+        assert findings(site, "pacekeeper upgrade-check --json") == {(each, "wrong") for each in harmful}
+        assert {(each, "risk") for each in harmful} <= findings(site, "crm cluster health --json")
+        assert "/etc/default/adopted:1: invalid" in site.ask("heartbeat restart")
+        site.do(NODE_OPTION.format("default"))
+        for options in ("", "--no-downtime"):
+            assert "compatibility level '0.1'" in site.ask(f"crm cluster rolling-restart -y {options}")
+        assert versions(site) == old
+
+        site.do("rm /etc/ha.d/compatibility; crm cluster upgrade-check")
+        site.do("heartbeat stop", "node2")
+        assert "upgrade check" not in site.do(install, "node2")
 
 
 @pytest.mark.long(seconds=90, watches=WATCHED)
-def test_the_check_finds_what_the_new_version_rejects():
+def test_a_cluster_before_release_1_2_must_install_it_first():
     with machines() as site:
-        site.install(package=debian_package.of_release(V0_1))
+        site.install(package=debian_package.of_release(RELEASE_1_1))
         site.form()
-        site.do("truncate -s 8M /lab/disk; mkfs.ext4 -q /lab/disk")
-        site.do("crm -F configure load update -", stdin=REJECTED)
-        site.do(f"cibadmin -C -o configuration -X '<fencing-topology>{LEVELS}</fencing-topology>'")
-        site.wait("the resources run", lambda: site.where("system") and site.where("listed"))
-        site.do(BOOT_CONFIGURATION + NODE_OPTION.format("sleeping"))
-        old = versions(site)
+        old, install = versions(site), installation(site, debian_package.current())
+        assert "Install 1.2 on all machines first" in site.ask(install)
+        assert "1.1.0" in site.do("pacekeeper --version")
 
-        for output in site.everywhere(installation(site, debian_package.current())):
+        # The daemons keep running 1.1 while the packages are replaced twice.
+        site.everywhere(installation(site, debian_package.of_release()))
+        for output in site.everywhere(install):
+            assert "is running on node1 and node2" in output
             assert "Do not restart this node" in output
-        harmful = {f"upgrade.{each}" for each in ("start", "probe", "cannot-start", "fencing-levels", "boot-address")}
-        warning = ("upgrade.fencing-action", "risk")
-        assert findings(site, "pacekeeper upgrade-check --json") == {warning, *((each, "wrong") for each in harmful)}
-        assert findings(site, "crm cluster health --json") == {warning, *((each, "risk") for each in harmful)}
-        assert "/etc/default/adopted:1: invalid" in site.ask("heartbeat restart")
-        site.do(NODE_OPTION.format("default"))
-        site.do("crm -w -F configure delete data listed")  # The health check would stop the run first.
-        for options in ("", "--no-downtime"):
-            assert "is a system directory" in site.ask(f"crm cluster rolling-restart -y {options}")
-        assert (versions(site), site.where("system")) == (old, ["node1"])
-
-        site.do("heartbeat stop", "node2")
-        assert "upgrade check" not in site.do(installation(site, debian_package.current()), "node2")
+        assert findings(site, "crm cluster upgrade-check --json") == {("upgrade.unsupported", "wrong")}
+        assert "Install 1.2 on all machines first" in site.ask("crm cluster rolling-restart --no-downtime -y")
+        assert versions(site) == old

@@ -12,14 +12,10 @@ def test_each_machine_with_another_version_is_named_once():
     members = [now(each, arbiter_version={"third": ""}) for each in (ONE, TWO)]
     assert reported(members, r1="1", r2="2") == [
         "r2 runs version 2, but the members run version 1",
-        "the arbiter third runs version 1.1.0 or older, but the members run version 1",
+        "the arbiter third runs an unknown version, but the members run version 1",
     ]
 
 
 def test_nothing_is_reported_for_equal_versions_or_while_the_members_differ():
     assert reported([now(ONE, arbiter_version={"third": "1"}), TWO], r1="1") == []
     assert reported([ONE, now(TWO, version="2")], r1="") == []
-
-
-def test_an_unknown_version_is_not_reported_before_the_members_are_upgraded():
-    assert reported([now(each, version="1.1.0-e4d20ff0") for each in (ONE, TWO)], r1="") == []

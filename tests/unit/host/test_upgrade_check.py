@@ -2,12 +2,15 @@
 
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from crmd.messages import FilesChanged
 from heartbeat import systemd_unit
 from heartbeat.preflight_checks import check_node_options
-from host.health.upgrade import changed_settings, local_check
+from host.health.upgrade import local_check, supported_releases
+from host.health.upgrade.on_nodes import obstacles
 from ipc.files.executor_state import active_resources, running_parameters
 from ipc.files.node_directories import NodeDirectories
 from lrmd.events import StartParameters
@@ -18,6 +21,7 @@ from manage.cib_backend import LiveBackend
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
 from tests.unit.fake_nodes import FakeNodes
+from tests.unit.host.test_member_consistency import ONE, TWO, now
 
 STEPS = (Path(__file__).parents[3] / "packages/steps.sh").read_text()
 
@@ -55,18 +59,47 @@ def test_agents_that_were_not_run_do_not_pass(nodes, monkeypatch):
     assert codes() == ["not-run"]
 
 
-@pytest.mark.parametrize(("version", "expected"), [("0.1.0", "fencing-action unfencing log-rotation"), ("1.0.0-1", "")])
-def test_settings_that_have_changed_since_the_running_version(monkeypatch, tmp_path, version, expected):
-    metadata = b'<resource-agent><actions><action name="on" on_target="1"/></actions></resource-agent>'
-    monkeypatch.setattr(changed_settings, "metadata_text", lambda *_: metadata)
-    monkeypatch.setattr(changed_settings, "_LOG_ROTATION", tmp_path / "rule")
-    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))
-    (tmp_path / "rule").write_text("postrotate\n  /usr/sbin/heartbeat reload\n")
-    copy = WorkingCopy.from_bytes(cib().encode())
-    copy.enter(f"property stonith-enabled=true dc-version={version}")
-    copy.enter("primitive disks stonith:fence_disks action=off")
-    found = changed_settings.about_changed_settings(copy.document, "n1")
-    assert [each.code.removeprefix("upgrade.") for each in found] == expected.split()
+@pytest.mark.parametrize(
+    ("member", "arbiter", "remote", "expected"),
+    [
+        ("1.2.0-2e132445", "1.2.1-dev", "1.10.0", []),
+        ("1.1.0-e4d20ff0", "2.0.0", "1.2.0", ["version 1.1.0-e4d20ff0 is running on n2"]),
+        ("1.2.0", "", "", ["version 1.1 or older is running on db7 and the arbiter third"]),
+    ],
+)
+def test_machines_before_release_1_2_are_named(monkeypatch, member, arbiter, remote, expected):
+    members = (now(ONE, version="1.2.1", arbiter_version={"third": arbiter}), now(TWO, version=member))
+    client = SimpleNamespace(change_files=lambda *_, **__: FilesChanged(0, members, ()))
+    monkeypatch.setattr(supported_releases, "versions_by_node", lambda *_: {"db7": remote})
+    found = list(
+        supported_releases.about_unsupported_releases(client, WorkingCopy.from_bytes(cib().encode()).document, "n1")
+    )
+    assert [each.summary for each in found] == expected
+    assert obstacles(found) == found
+
+
+def test_a_dc_that_cannot_query_its_members_is_named(nodes):
+    nodes.succeeds("configure property dc-version=0.1.0")
+    assert codes() == ["unsupported"]
+
+
+@pytest.mark.parametrize(("level", "expected"), [("0.1", ["compatibility-level"]), ("1.0", ["ok"])])
+def test_a_stored_compatibility_level_forbids_the_restart(nodes, level, expected):
+    config = NodeDirectories.from_environment().config
+    config.mkdir(exist_ok=True)
+    (config / "compatibility").write_text(f"{level}\n")
+    assert codes() == expected
+
+
+@pytest.mark.parametrize(
+    ("installed", "code"), [("0.1.0", 1), ("1.0.1-4691e146", 1), ("1.1.1-x", 1), ("1.2.0-x", 0), ("1.10.0", 0), ("", 0)]
+)
+def test_the_package_replaces_only_a_supported_release(tmp_path, installed, code):
+    if installed:
+        (tmp_path / "current").symlink_to(f"versions/{installed}")
+    script = f"{STEPS}\nhome={tmp_path}\nrequire_supported_release"
+    done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=False)
+    assert (done.returncode, "Install 1.2" in done.stderr) == (code, bool(code))
 
 
 def test_node_options_of_drop_ins_are_checked_unless_they_are_overridden(monkeypatch, tmp_path):
