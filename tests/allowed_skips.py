@@ -24,7 +24,7 @@ ALLOWED = (
     AllowedSkip(
         ("lab/upgrades/test_released_state.py",),
         "not beside the project",
-        "the archived state of the first release is not part of this repository",
+        "the archived state of the releases is not part of this repository",
     ),
     AllowedSkip(
         ("lab/services/test_postgresql_manual.py", "unit/ocf/postgres/test_agent.py"),

@@ -5,6 +5,7 @@ Fail counts and ticket states belong to the status section, which is lost when a
 
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,7 +18,9 @@ from tests.lab.conftest import KEYS, cib, ha_cf
 
 pytestmark = pytest.mark.lab
 
-STORED = Path(__file__).parents[4] / "shared/released/state-729425f"
+STORED = Path(__file__).parents[4] / "shared/released"
+COMMITS = ("729425f", "42f28545", "aa54cb90", "4691e146", "72e9390b", "263b8de69")
+INCIDENT = re.compile(r"(?m)^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
 HEADING = "--- crm configure show before the stop"
 TOLD = """
 node node1 utilization cpu=8
@@ -55,7 +58,7 @@ def await_rest(lab: Lab, *running: str) -> None:
 
 def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
     """Check that both nodes have the stored state and logged no error. The new DC records its own version."""
-    configured = configured.replace("dc-version=0.1.0", f"dc-version={VERSION}")
+    configured = re.sub(r"dc-version=\S+", f"dc-version={VERSION}", configured)
     for name, node in lab.nodes.items():
         assert said(lab, "crm configure show", name) == configured
         assert node.file(SECRET.format(secret_of)).read_text().strip() == "hidden-value"
@@ -64,8 +67,12 @@ def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
     assert "fail-count" not in said(lab, "cibadmin -Q")
 
 
-def test_stored_state_is_loaded_completely(lab: Lab) -> None:
-    archive = STORED.with_suffix(".tar.gz")
+@pytest.mark.long(
+    seconds=20, watches=("cib/disk/", "crmd/incidents/", "heartbeat/daemon/state_file.py", "host/backups/")
+)
+@pytest.mark.parametrize("commit", COMMITS)
+def test_stored_state_is_loaded_completely(lab: Lab, commit: str) -> None:
+    archive = STORED / f"state-{commit}.tar.gz"
     if not archive.exists():
         pytest.skip(f"the stored state of the released version is not beside the project: {archive}")
     for name, node in lab.nodes.items():
@@ -75,8 +82,21 @@ def test_stored_state_is_loaded_completely(lab: Lab) -> None:
     lab.boot()
     lab.start()
     await_rest(lab, "a", "b", "secretive", "power")  # c is not to run at some hours
-    configured = STORED.with_suffix(".txt").read_text().partition(HEADING)[2].partition("\n")[2]
-    check_whole(lab, configured.rstrip("\n") + "\n", "secretive")
+    description, _, rest = (STORED / f"state-{commit}.txt").read_text().partition(HEADING)
+    configured = rest.partition("\n")[2].rstrip("\n") + "\n"
+    check_whole(lab, configured, "secretive")
+    listed = INCIDENT.findall(said(lab, "TZ=UTC crm history incidents --since 2026-01-01"))
+    assert Counter(INCIDENT.findall(description)) <= Counter(listed)
+
+    if "backup" in description:
+        subprocess.run(["tar", "-xzf", str(archive), "-C", str(lab.directory), "backup.tar.gz"], check=True)
+        for name in ("node2", "node1"):
+            lab[name].stop()
+            said(lab, "rm -r /etc/ha.d/* /var/lib/pacekeeper/*", name)
+        said(lab, f"crm -y cluster restore {lab.directory}/backup.tar.gz")
+        primitives = re.compile(r"(?m)^primitive .*")
+        assert primitives.findall(said(lab, "crm configure show")) == primitives.findall(configured)
+        assert lab["node1"].file(SECRET.format("secretive")).read_text().strip() == "hidden-value"
 
 
 def test_configuration_and_secrets_survive_the_upgrade(lab: Lab, released_commands: Path) -> None:
