@@ -70,7 +70,7 @@ def test_differences_are_reported_and_removed_nodes_leave_no_ucast_line() -> Non
         for node in (first, second):
             lines = [line for line in node.file(HA_CF).read_text().splitlines() if line.startswith("ucast")]
             assert lines == links.splitlines()[:2]
-        assert all(line.startswith("well ") for line in crm(first, "cluster check").splitlines())
+        assert all(line.startswith("OK ") for line in crm(first, "cluster check").splitlines())
 
         second.run(["sh", "-c", f"echo ucast {INTERFACE} {third.address} >>{HA_CF} && heartbeat reload"])
         left = f"ha.cf on node2 has a ucast line for {third.address}, which does not belong to any node"

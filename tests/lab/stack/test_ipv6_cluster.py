@@ -52,7 +52,7 @@ def test_ipv6_only_cluster_forms_and_reports_an_mtu_problem(network: str) -> Non
         assert is_online(first, "node1 node2")
         assert f"ucast {INTERFACE} {network}2\n" in first.file(HA_CF).read_text()
         assert f"link ucast6 {INTERFACE}: hears node1" in shell(second, "heartbeat status")
-        assert all(line.startswith("well ") for line in crm(second, "cluster check").splitlines())
+        assert all(line.startswith("OK ") for line in crm(second, "cluster check").splitlines())
 
         second.run(["ip", "link", "set", INTERFACE, "mtu", "1400"])
         told = (
