@@ -31,7 +31,7 @@ def name_problems(directories: NodeDirectories, node: str, nodes: Sequence[str])
     try:
         node_name(node)
     except BadValue as error:
-        yield Problem("error", path, 1, "invalid node name", node, f"{error.expected}. {way_out}")
+        yield Problem("error", path, 1, "invalid node name", node, f"{error.expected}, encoded in UTF-8. {way_out}")
         return
     if host in nodes:
         text = f"this machine is the node {node}, but its host name is the name of another node"

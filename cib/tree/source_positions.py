@@ -6,7 +6,6 @@ the start tags in the text, which correspond in order to the elements of the tre
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Iterable
 
@@ -31,22 +30,13 @@ def located(reports: Iterable[Report], root: Element, data: bytes, source: str) 
     numbers = _ElementIndex(root)
     wanted = {number: None for report in known if (number := numbers.index_of(report)) is not None}
     try:
-        text = _text(data, encoding_of(root))
+        text = data.decode(encoding_of(root), errors="replace").removeprefix("\ufeff")  # The mark is not a column.
     except LookupError:
         # libxml2 knows encodings that Python does not.
         return known
     tags = _start_tags(text, set(wanted), numbers.count)
     return tuple(_with_place(report, text, tags.get(numbers.index_of(report))) for report in known)
 
-
-_BYTE_ORDER_MARKS = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
-"""A mark must be listed before any shorter mark that is its prefix."""
 
 _Place = tuple[str, str, int]
 """Name, id and line of an element."""
@@ -76,15 +66,6 @@ class _ElementIndex:
         """
         place = (report.element, report.id, report.line)
         return self._by_place.get(place, self._inside.get(place))
-
-
-def _text(data: bytes, encoding: str) -> str:
-    for mark, marked in _BYTE_ORDER_MARKS:
-        if data.startswith(mark):
-            encoding = marked
-            break
-    # The byte order mark does not count as a column.
-    return data.decode(encoding, errors="replace").removeprefix("\ufeff")
 
 
 def _start_tags(text: str, wanted: set[int], count: int) -> dict[int | None, re.Match[str]]:

@@ -42,7 +42,8 @@ def parse(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES) ->
         root = etree.fromstring(data, _SMALL_PARSER if len(data) <= _SMALL_BYTES else _parser())
     except etree.XMLSyntaxError as error:
         line, column = error.position
-        raise ParseError(source, line or 0, column or 0, _first_line(error.msg)) from error
+        hint = "; if the file's encoding is UTF-16, save it as UTF-8" if data.startswith((b"<\0", b"\0<")) else ""
+        raise ParseError(source, line or 0, column or 0, _first_line(error.msg) + hint) from error
     if root.getroottree().docinfo.internalDTD is not None:
         raise ParseError(source, 1, 1, "a document type declaration is not allowed in a CIB")
     if len(data) > MAX_DEPTH * _LEVEL_BYTES_MIN:

@@ -32,6 +32,7 @@ from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
+from manage.common.text_files import text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.cluster_snapshot import Snapshot
@@ -241,9 +242,9 @@ class DraftApi:
 
 async def _text(request: Request) -> str:
     try:
-        return (await body_of(request, CONFIGURATION_BYTES_MAX)).decode()
-    except UnicodeDecodeError as error:
-        raise HTTPException(400, f"The text is not UTF-8: {error.reason}") from None
+        return text_of(await body_of(request, CONFIGURATION_BYTES_MAX), "the request")
+    except Failure as error:
+        raise HTTPException(400, error.text) from None
 
 
 def _decoded(text: str, kind: type[Result]) -> Result:

@@ -11,8 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from ipc.text.config_file_errors import Problem, Severity, has_errors, is_plain, lines_of
-from ipc.text.encodings import as_utf8
+from ipc.text.config_file_errors import Problem, Severity, checked_lines, has_errors, is_plain
 
 FILE_BYTES_MAX = 256 * 1024
 ADDRESS_SCRIPTS = ("IPaddr", "IPaddr2")
@@ -106,10 +105,10 @@ def read_haresources(path: Path, nodes: tuple[str, ...] = ()) -> HaresourcesResu
 def parse_haresources(data: bytes, path: Path, nodes: tuple[str, ...] = ()) -> HaresourcesResult:
     """Parse the contents of haresources. If `nodes` is given, each line must start with one of those names."""
     parser = _Parser(path, nodes)
-    if len(data) > FILE_BYTES_MAX:
-        parser.report("error", 0, "the file is too long", expected=f"at most {FILE_BYTES_MAX} bytes")
-    else:
-        parser.text(as_utf8(data).decode(errors="replace"))
+    text_lines, unreadable = checked_lines(data, path, FILE_BYTES_MAX)
+    if unreadable:
+        return HaresourcesResult((), (unreadable,))
+    parser.parse(text_lines)
     lines = () if has_errors(parser.problems) else tuple(parser.lines)
     return HaresourcesResult(lines, tuple(parser.problems))
 
@@ -137,11 +136,11 @@ class _Parser(msgspec.Struct):
     def report(self, severity: Severity, line: int, text: str, value: str = "", expected: str = "") -> None:
         self.problems.append(Problem(severity, self.path, line, text, value, expected))
 
-    def text(self, text: str) -> None:
-        """Parse the text of haresources, joining continuation lines. Each word keeps its original line number."""
+    def parse(self, lines: list[str]) -> None:
+        """Parse the lines of haresources, joining continuation lines. Each word keeps its original line number."""
         words: list[tuple[int, str]] = []
         continued = 0
-        for number, line in enumerate(lines_of(text), start=1):
+        for number, line in enumerate(lines, start=1):
             stripped = line.strip()
             if stripped.startswith("#") and not continued:
                 continue
@@ -157,9 +156,6 @@ class _Parser(msgspec.Struct):
             self.report("error", continued, "the file ends in the middle of a continued line", expected=expected)
 
     def _words(self, number: int, line: str) -> list[str]:
-        if "\0" in line:
-            self.report("error", number, "the line contains a NUL byte", expected="text")
-            return []
         words: list[str] = []
         for word in line.split():
             if word.startswith("#"):

@@ -24,7 +24,7 @@ from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure, format_os_error
 from ipc.version import VERSION
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
-from manage.common.text_files import piped_text, text_of
+from manage.common.text_files import piped, text_of
 from manage.language.line_continuation import logical_lines
 from manage.language.parser_table_cache import keep_tables_in
 from manage.language.word_splitting import quote
@@ -310,9 +310,10 @@ def _line_of(session: ShellSession, words: list[str]) -> str:
 
 def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
     try:
-        text = piped_text(sys.stdin) if name == "-" else text_of(read_whole(name), name)
+        text = text_of(piped(sys.stdin), "standard input") if name == "-" else text_of(read_whole(name), name)
     except (OSError, Failure) as error:
-        sys.stderr.write(f"ERROR: cannot read {name}: {error.strerror if isinstance(error, OSError) else error}\n")
+        problem = f"cannot read {name}: {error.strerror}" if isinstance(error, OSError) else error.text
+        sys.stderr.write(f"ERROR: {problem}\n")
         return 2
     if words and not run_line(session, _line_of(session, words)):
         return 1
@@ -325,7 +326,7 @@ def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
 def _script_lines(session: ShellSession, text: str) -> Iterator[str]:
     """Yield the commands of a script, keeping the session's line number up to date."""
     echo = _Echo(session, text.splitlines() if session.echo else [])
-    for number, line in logical_lines(text.removeprefix("\ufeff")):
+    for number, line in logical_lines(text):
         echo.up_to(number)
         session.line_number = number
         yield line

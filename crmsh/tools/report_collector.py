@@ -5,7 +5,6 @@ Unavailable items are reported and do not stop the collection.
 
 from __future__ import annotations
 
-import codecs
 import io
 import os
 import subprocess
@@ -126,7 +125,7 @@ class NodeCollector:
         head = b""
         with suppress(OSError, ValueError):  # `_log` reports these errors.
             head = read_at_most(path, path.name, _HEAD_BYTES) if path.is_file() else b""
-        if head and all(clock.at(line) is None for line in read_lines(io.BytesIO(_decoded(head).encode()))):
+        if head and all(clock.at(line) is None for line in read_lines(io.BytesIO(head))):
             self._copy(path, name, self._masking.text)
         else:
             self._log(path, name)
@@ -137,11 +136,12 @@ class NodeCollector:
         except (OSError, ValueError) as error:
             self.problems.append(f"cannot read {path}: {error}")
             return
-        text = _decoded(data)
+        text = data.decode("utf-8-sig", "replace")
         if len(data) > COPIED_BYTES_MAX:
             self.problems.append(f"{path} was omitted, because it exceeds {COPIED_BYTES_MAX >> 20} MiB")
         elif "\0" in text:
-            self.problems.append(f"{path} was omitted, because it contains NUL bytes, so secrets cannot be masked")
+            cause = "it is binary or in an encoding such as UTF-16, so its secrets cannot be masked"
+            self.problems.append(f"{path} was omitted, because {cause}")
         else:
             (self._into / name).parent.mkdir(parents=True, exist_ok=True)
             self._write(name, masked(text))
@@ -296,11 +296,6 @@ class NodeCollector:
                 self._lines("messages.txt", lambda: ((0.0, line.rstrip("\n")) for line in lines))
         except OSError:
             self.problems.append("cannot read the system log: there is no readable log file and no journalctl")
-
-
-def _decoded(data: bytes) -> str:
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace")
 
 
 def _versions() -> str:

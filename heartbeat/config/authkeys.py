@@ -11,8 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from ipc.text.config_file_errors import Problem, Severity, has_errors
-from ipc.text.encodings import as_utf8
+from ipc.text.config_file_errors import Problem, Severity, checked_lines, has_errors
 
 Method = Literal["crc", "md5", "sha1", "sha256", "aes256-gcm"]
 METHODS: tuple[Method, ...] = ("crc", "md5", "sha1", "sha256", "aes256-gcm")
@@ -91,11 +90,12 @@ def check_permissions(status: os.stat_result, path: Path, uid: int) -> tuple[Pro
 def parse_authkeys(data: bytes, path: Path) -> AuthKeysResult:
     """Parse the content of authkeys. Messages never contain a secret."""
     parser = _Parser(path)
-    if len(data) > FILE_BYTES_MAX:
-        parser.report("error", 0, "the file is too long", expected=f"at most {FILE_BYTES_MAX} bytes")
+    lines, unreadable = checked_lines(data, path, FILE_BYTES_MAX)
+    if unreadable:
+        parser.problems.append(unreadable)
     else:
-        for number, line in enumerate(as_utf8(data).splitlines(), start=1):
-            parser.line(number, line)
+        for number, line in enumerate(lines, start=1):
+            parser.line(number, line.encode(errors="surrogateescape"))  # A key is a sequence of bytes.
         parser.check()
     keys = None if has_errors(parser.problems) else parser.keys()
     return AuthKeysResult(keys, tuple(parser.problems))
@@ -117,9 +117,6 @@ class _Parser:
     def line(self, number: int, line: bytes) -> None:
         words = line.split()
         if not words or words[0].startswith(b"#"):
-            return
-        if b"\0" in line:
-            self.report("error", number, "the line contains a NUL byte", expected="text")
             return
         first = words[0].decode("utf-8", errors="replace")
         if first == "auth":

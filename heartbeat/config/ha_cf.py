@@ -25,8 +25,7 @@ from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterAddress, Link, Mcast
 from heartbeat.messages import ClusterSettings, Engine
 from heartbeat.protocol_timeouts import Timing
 from heartbeat.tiebreak.quorum_inputs import Tiebreakers
-from ipc.text.config_file_errors import Problem, Severity, is_plain, lines_of
-from ipc.text.encodings import as_utf8
+from ipc.text.config_file_errors import Problem, Severity, checked_lines, is_plain
 from ipc.time_units import Milliseconds
 
 FILE_BYTES_MAX = 256 * 1024
@@ -134,11 +133,11 @@ def read_ha_cf(path: Path, local_node: str) -> HaConfigResult:
 def parse_ha_cf(data: bytes, path: Path, local_node: str) -> HaConfigResult:
     """Parse the content of ha.cf. `local_node` is the name of the local node."""
     parser = _Parser(path)
-    if len(data) > FILE_BYTES_MAX:
-        parser.report("error", 0, "the file is too long", expected=f"at most {FILE_BYTES_MAX} bytes")
+    lines, unreadable = checked_lines(data, path, FILE_BYTES_MAX)
+    if unreadable:
+        parser.problems.append(unreadable)
     else:
-        text = as_utf8(data).decode(errors="replace")
-        for number, line in enumerate(lines_of(text), start=1):
+        for number, line in enumerate(lines, start=1):
             parser.line(number, line)
         parser.check(local_node)
     errors = any(problem.severity == "error" for problem in parser.problems)
@@ -170,7 +169,10 @@ class _Parser:
             return
         if not all(is_plain(word) for word in words):
             self.report(
-                "error", number, "the line contains an invalid character", expected="printable characters in UTF-8"
+                "error",
+                number,
+                "the line contains an invalid character",
+                expected="printable characters in UTF-8",
             )
             return
         name = words[0].lower().replace("-", "_")
@@ -200,9 +202,6 @@ class _Parser:
 
     def _words(self, number: int, line: str) -> list[str]:
         """Split a line into words, dropping any comment. Warn about a comment that begins with a row of dashes."""
-        if "\0" in line:
-            self.report("error", number, "the line contains a NUL byte", expected="text")
-            return []
         words: list[str] = []
         for word in line.split():
             value, comment, _ = word.partition("#")

@@ -4,6 +4,7 @@ This module does not change the running daemon. It returns either an error or ev
 to the new configuration.
 """
 
+import codecs
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -45,7 +46,6 @@ from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.config_file_errors import Severity
-from ipc.text.encodings import as_utf8
 from ipc.time_units import Milliseconds
 
 
@@ -210,7 +210,7 @@ def _changed(change: FileChange, running: ActiveConfig, lock: WrappingKeyPair) -
 
 
 def _edited(path: Path, edit: Callable[[bytes], bytes]) -> Mapping[str, bytes]:
-    data = as_utf8(path.read_bytes())
+    data = path.read_bytes().removeprefix(codecs.BOM_UTF8)
     new = edit(data)
     return {} if new == data else {path.name: new}
 

@@ -25,6 +25,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from host.backups.required_files import BOOTH
+from host.install.upgraded_files import as_utf8
 from host.joining.messages import Interface
 from ipc import exit_codes
 from ipc.tool_error import Failure
@@ -161,13 +162,13 @@ def from_bytes(data: bytes, source: str) -> Backup:
 
     members |= {f"{e.place}/{e.name}": e.content for e in contents.booth if is_booth_file(e.place, e.name)}
     cib = read_member(_CIB, contents.cib_sha256)
-    files = tuple(
-        SavedFile(e.place, e.name, read_member(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
-        for e in (*contents.files, *contents.booth)
-    )
+    files = []
+    for entry in (*contents.files, *contents.booth):
+        content = as_utf8(entry.place, entry.name, read_member(f"{entry.place}/{entry.name}", entry.sha256))
+        files.append(SavedFile(entry.place, entry.name, content, entry.mode, entry.user, entry.group))
     if members:
         raise _refused(source, f"is damaged: it contains the unlisted file {next(iter(members))!r}")
-    return Backup(contents.origin, cib, files)
+    return Backup(contents.origin, cib, tuple(files))
 
 
 def _members(data: bytes, source: str) -> dict[str, bytes]:

@@ -31,6 +31,7 @@ from host.install.errors import InstallError
 from host.install.installed_paths import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
 from host.install.permission_check import permission_warnings
 from host.install.system_files import CONSOLE, settings, units, write
+from host.install.upgraded_files import upgrade_node_files
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import this_family
@@ -66,6 +67,7 @@ def install() -> list[str]:
             told += permission_warnings(USER)
         for directory, mode in DIRECTORIES.items():
             make_directory(directory, mode)
+        told += upgrade_node_files(NodeDirectories.from_environment())
         command_links.link_free_names()
         heartbeat_unit.install_if_free()
         told += _refresh_names_and_units()

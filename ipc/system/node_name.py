@@ -12,7 +12,6 @@ from pathlib import Path
 
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories
-from ipc.text.encodings import as_utf8
 
 FILE_NAME = "node-name"
 """The file with the name. The run directory has a copy for users who cannot read the state directory."""
@@ -86,6 +85,6 @@ def _update(path: Path, text: str, mode: int) -> None:
 def _read(path: Path) -> str:
     try:
         with path.open("rb") as file:
-            return as_utf8(file.read(_BYTES_MAX)).decode(errors="replace").strip()
+            return file.read(_BYTES_MAX).decode("utf-8-sig", "replace").strip()
     except OSError:
         return ""

@@ -7,6 +7,8 @@ from typing import Literal
 
 import msgspec
 
+from ipc.text.encodings import EncodingError, decode_text
+
 _LINE_END = re.compile(r"\r\n|\n|\r")
 
 Severity = Literal["info", "warning", "error"]
@@ -42,6 +44,16 @@ def render(problem: Problem) -> str:
     value = f": {problem.value!r}" if problem.value else ""
     expected = f"; expected {problem.expected}" if problem.expected else ""
     return f"{place}: {problem.severity}: {problem.text}{value}{expected}"
+
+
+def checked_lines(data: bytes, path: Path, bytes_max: int) -> tuple[list[str], Problem | None]:
+    """Return the lines of a configuration file, or the error if the file is too long or is not text."""
+    if len(data) > bytes_max:
+        return [], Problem("error", path, 0, "the file is too long", expected=f"at most {bytes_max} bytes")
+    try:
+        return lines_of(decode_text(data, str(path))), None
+    except EncodingError as error:
+        return [], Problem("error", path, error.line, error.problem, expected=error.expected)
 
 
 def lines_of(text: str) -> list[str]:

@@ -1,30 +1,25 @@
-"""Convert text files that were saved as UTF-16 or with a byte-order mark to plain UTF-8."""
+"""Decodes the text files that users write. All of them are UTF-8, except XML, which lxml reads."""
 
-import codecs
-
-_UTF_8 = codecs.BOM_UTF8
-_UTF_16 = {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
+from ipc import exit_codes
+from ipc.tool_error import Failure
 
 
-def as_utf8(data: bytes) -> bytes:
-    """Convert UTF-8 or UTF-16 data to UTF-8 without a byte-order mark.
+class EncodingError(Failure):
+    """A file is not UTF-8. `problem` and `expected` are the parts of the message after the file name and line."""
 
-    Data in any other encoding is returned unchanged.
+    def __init__(self, name: str, line: int, evidence: str, conversion: str) -> None:
+        self.line = line
+        self.problem = f"the file's encoding is not UTF-8 ({evidence})"
+        self.expected = f"UTF-8. Convert the file with '{conversion}'"
+        super().__init__(exit_codes.DATA_ERROR, f"{name}:{line}: {self.problem}; expected {self.expected}")
+
+
+def decode_text(data: bytes, name: str) -> str:
+    """Decode UTF-8 and drop a byte-order mark. Raises EncodingError for data that cannot be text.
+
+    An invalid byte becomes a surrogate, because it is harmless in a comment. The parser must reject it elsewhere.
     """
-    if data.startswith(_UTF_8):
-        return data.removeprefix(_UTF_8)
-    encoding = _UTF_16.get(data[:2]) or _unmarked(data)
-    if encoding is None:
-        return data
-    try:
-        return data.decode(encoding).removeprefix("\ufeff").encode()
-    except UnicodeError:
-        return data
-
-
-def _unmarked(data: bytes) -> str | None:
-    """Detect UTF-16 without a byte-order mark, in which every second byte of Latin text is zero."""
-    half = len(data) // 2
-    if half and data[1::2].count(0) > half * 3 / 4 and 0 not in data[::2]:
-        return "utf-16-le"
-    return "utf-16-be" if half and data[::2].count(0) > half * 3 / 4 and 0 not in data[1::2] else None
+    if b"\0" in data:
+        line = data.count(b"\n", 0, data.index(b"\0")) + 1
+        raise EncodingError(name, line, "it contains NUL bytes, as UTF-16 does", "iconv -f utf-16 -t utf-8")
+    return data.decode("utf-8-sig", "surrogateescape")

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from collections.abc import Iterator
 from typing import IO
 
-from ipc import exit_codes
-from ipc.tool_error import Failure
+from ipc.text.encodings import decode_text
 
 LINE_BYTES_MAX = 65_536
 """The size of one read. A longer line may be split into several lines."""
+_START_BYTES = 16
 _LINE_END = re.compile(rb"\r\r?\n|\n|\r")
 _INVISIBLE = re.compile(r"\x1b\[[0-9;:?]*[A-Za-z]|[\x00\ufeff\u200b]")
 """ANSI escape sequences such as colour codes, byte order marks, zero-width spaces, and NULs from a power cut."""
@@ -40,12 +39,10 @@ def skip_line(file: IO[bytes]) -> None:
 
 
 def check_encoding(file: IO[bytes], name: str) -> None:
-    """Raise Failure if a log is in UTF-16, which would otherwise appear to be empty. Rewinds the file."""
-    start = file.readline(2)
+    """Raise Failure if a log is not text, because it would otherwise appear to be empty. Rewinds the file."""
+    start = file.read(_START_BYTES)
     file.seek(0)
-    if start in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
-        text = f"cannot read the log {name}: it is encoded in UTF-16. Convert it to UTF-8, for example with iconv"
-        raise Failure(exit_codes.DATA_ERROR, text)
+    decode_text(start.strip(b"\0"), name)  # A power cut or a rotation by truncation can leave a run of NULs.
 
 
 def _plain_text(data: bytes) -> str:

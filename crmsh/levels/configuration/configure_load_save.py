@@ -122,13 +122,14 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
         while True:
             if edit_file(name, session.preference("editor")):
                 is_attended(session)  # enables the prompts of a single command
-            with open(name, encoding="utf-8") as edited:  # reopen by name: the editor may have replaced the file
-                text = edited.read()
+            with open(name, "rb") as file:  # reopen by name: the editor may have replaced the file
+                edited = file.read()
+            text = edited.decode(errors="surrogateescape")
             if text == before:
                 session.info("nothing was changed")
                 return
             try:
-                _apply_edited_text(session, arguments, text)
+                _apply_edited_text(session, arguments, text_of(edited, "the edited text"))
             except (Failure, LanguageError) as error:
                 pointer = error.pointer() if isinstance(error, LanguageError) else error.details
                 session.error(str(error), pointer)

@@ -28,7 +28,10 @@ _TYPICAL = re.compile(
 
 
 def recognises(data: bytes) -> bool:
-    """Return whether the data contains a typical keepalived keyword, in UTF-8 or UTF-16."""
+    """Return whether the data contains a typical keepalived keyword.
+
+    NULs are skipped, so that the importer can report the encoding of a UTF-16 file.
+    """
     return not (is_xml(data) and b"<<<<<<<" not in data) and _TYPICAL.search(data.replace(b"\0", b"")) is not None
 
 

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ipc.size_limits import IMPORT_BYTES_MAX
+from ipc.text.encodings import decode_text
 from ipc.tool_error import Failure
 from manage.common.compression import read_file
 from manage.importers.proposal import NotImported, Place, PreviewNote, Source, Verdict
@@ -67,8 +68,7 @@ class Reader:
         return list(self._file(self._source.name, self._source.data, 0))
 
     def _file(self, name: str, data: bytes, depth: int) -> Iterator[Line]:
-        is_wide = data.startswith((b"\xff\xfe", b"\xfe\xff"))
-        text = data.decode("utf-16", "replace") if is_wide else data.decode("utf-8-sig", "surrogateescape")
+        text = decode_text(data, name)
         numbered = enumerate(re.split(r"\r*\n|\r", text), 1)
         for number, line in numbered:
             place = Place(name, number)

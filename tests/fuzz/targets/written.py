@@ -19,7 +19,6 @@ def ha_cf_change(data, scratch):
     """A good file stays good when a node comes and goes, and says what was asked for."""
     from heartbeat.config import ha_cf_editing as editing
     from heartbeat.config.ha_cf import parse_ha_cf
-    from ipc.text.encodings import as_utf8
     from manage.report.secret_masking import Masking
 
     def read(changed):
@@ -27,7 +26,7 @@ def ha_cf_change(data, scratch):
         assert result.config is not None, result.problems
         return result.config
 
-    said = as_utf8(data).decode(errors="surrogateescape")
+    said = data.decode("utf-8-sig", "surrogateescape")
     Masking().ha_cf(said)
     config = parse_ha_cf(data, scratch / "ha.cf", "n1").config
     if config is None or config.engine == "corosync" or not config.nodes or config.arbiter or config.ping:
@@ -50,7 +49,6 @@ def authkeys(data, scratch):
     from heartbeat.config.authkeys import parse_authkeys
     from heartbeat.config.ha_cf_editing import CannotChange
     from heartbeat.crypto.message_auth import derive_seal
-    from ipc.text.encodings import as_utf8
 
     result = parse_authkeys(data, scratch / "authkeys")
     assert result.keys is not None or result.problems
@@ -58,7 +56,7 @@ def authkeys(data, scratch):
         seal = derive_seal(result.keys.active, b"context")
         assert seal.open(1, b"head", seal.seal(1, b"head", b"word")) == b"word"
         with suppress(CannotChange):
-            data = editing.with_key(as_utf8(data), result.keys, 9, b"5a" * 32)
+            data = editing.with_key(data.removeprefix(b"\xef\xbb\xbf"), result.keys, 9, b"5a" * 32)
             for change in (editing.with_active_key, editing.without_others):
                 data = change(data, parse_authkeys(data, scratch / "authkeys").keys, 9)
             assert parse_authkeys(data, scratch / "authkeys").keys.active.secret == b"5a" * 32

@@ -57,7 +57,7 @@ MALFORMED = [
     ("auth 1\n1 sha1", "authkeys:2: error: key 1: the secret is missing; expected a line of the form '1 sha1 KEY'"),
     ("auth 1\n1 sha3 x", "authkeys:2: error: key 1: unknown method: 'sha3'; expected one of crc, md5, sha1, sha256"),
     ("auth 1\n1 geheim", "authkeys:2: error: key 1: unknown method; expected one of crc, md5, sha1, sha256, aes256-gcm"),
-    ("auth 1\n1 sha1 a\0b", "authkeys:2: error: the line contains a NUL byte; expected text"),
+    ("auth 1\n1 sha1 a\0b", "authkeys:2: error: the file's encoding is not UTF-8"),
     ("auth=1\n1 sha1 x", "authkeys:1: error: syntax error; expected `auth N` or `N METHOD KEY`"),
     ("auth 1\n1: sha1 x", "authkeys:2: error: syntax error; expected `auth N` or `N METHOD KEY`"),
     ("auth 1\n1 sha512 x", "authkeys:2: error: key 1: unknown method: 'sha512'; expected one of crc, md5, sha1, sha256"),
@@ -84,9 +84,8 @@ def test_the_key_is_the_first_word_as_for_the_classic_program() -> None:
     )
 
 
-@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-8-sig"])
-def test_unicode_encodings_are_accepted(encoding: str) -> None:
-    found = parse_authkeys("auth 1\n1 sha1 secret\n".encode(encoding), PATH).keys
+def test_a_byte_order_mark_is_ignored() -> None:
+    found = parse_authkeys("auth 1\n1 sha1 secret\n".encode("utf-8-sig"), PATH).keys
     assert found is not None
     assert found.active == Key(1, "sha1", b"secret")
 

@@ -147,8 +147,8 @@ def test_udpport_after_a_link_warns_only_if_it_matters() -> None:
     assert "udpport does not apply to the earlier link on line 2" in messages(f"{MINIMUM}udpport 695\n")[0]
 
 
-@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-8-sig"])
-def test_unicode_encodings_are_accepted(encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["latin-1", "utf-8-sig"])
+def test_a_byte_order_mark_and_the_encoding_of_a_comment_are_ignored(encoding: str) -> None:
     assert parse_ha_cf(f"# über\n{MINIMUM}".encode(encoding), PATH, "node1").config == config(MINIMUM)
 
 
@@ -284,7 +284,7 @@ MALFORMED = [
     ("streamport -5", "ha.cf:4:12: error: streamport: invalid value: '-5'; expected a whole number"),
     ("stop-grace x", "ha.cf:4:12: error: stop-grace: invalid value: 'x'; expected seconds"),
     ("stonith_host * fence_x a=\x7fb", "ha.cf:4: error: the line contains an invalid character; expected printable characters in UTF-8"),
-    ("keepalive 2\0", "ha.cf:4: error: the line contains a NUL byte; expected text"),
+    ("keepalive 2\0", "ha.cf:4: error: the file's encoding is not UTF-8"),
 ]  # fmt: skip
 
 

@@ -23,7 +23,7 @@ def test_invalid_option_is_reported_with_its_line(tmp_path, name, ending):
     assert found.error.startswith(f"{file}:3: invalid {name} '-1': expected ")
 
 
-@pytest.mark.parametrize(("prefix", "encoding"), [("export ", "utf-8"), ("", "utf-16"), ("", "utf-8-sig")])
+@pytest.mark.parametrize(("prefix", "encoding"), [("export ", "utf-8"), ("", "utf-8-sig")])
 def test_line_that_systemd_skips_is_recognised(tmp_path, prefix, encoding):
     (file := tmp_path / "heartbeat").write_text(f"{prefix}PCMK_fail_fast=yes\n", encoding)
     (found,) = read_assignments(file)

@@ -34,7 +34,7 @@ def test_only_a_renamed_clone_ignores_the_stored_name(machine, host, machine_id,
     assert local_node_name(machine.directories) == host
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("end", ["", "\n", "\r\n", "\r"])
 def test_the_file_can_be_written_by_hand(machine, tmp_path, encoding, end):
     forget_node_name(machine.directories)

@@ -678,10 +678,10 @@ WHOLE = "! für alle\n" + script("weight 2") + instance("priority 150", TRACKS, 
 
 @pytest.mark.parametrize(
     "data",
-    [WHOLE.encode("latin-1"), WHOLE.encode("utf-16"), WHOLE.encode("utf-8-sig"), WHOLE.replace("\n", "\r\n").encode(),
+    [WHOLE.encode("latin-1"), WHOLE.encode("utf-8-sig"), WHOLE.replace("\n", "\r\n").encode(),
      WHOLE.replace("\n", "\r").encode(), WHOLE.replace(" {", "\n{").encode(), WHOLE.replace(" {", "{").encode(),
      WHOLE.replace(" ", "\t").encode(), WHOLE.replace(" ", "\xa0").encode(), WHOLE.replace("\n  }", " }").encode()],
-    ids=range(10),
+    ids=range(9),
 )  # fmt: skip
 def test_alternative_file_encodings_give_the_same_result(data):
     assert imported(data)[0].lines == imported(WHOLE)[0].lines

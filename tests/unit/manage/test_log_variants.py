@@ -57,7 +57,7 @@ def test_the_end_of_a_long_log_is_found(variant, tmp_path):
 def test_utf16_is_rejected_with_its_cause(tmp_path):
     path = tmp_path / "ha-log"
     path.write_text(LOG, encoding="utf-16")
-    with pytest.raises(Failure, match="ha-log: it is encoded in UTF-16"):
+    with pytest.raises(Failure, match="ha-log:1: the file's encoding is not UTF-8"):
         list(entries_between(path, "n1", START, START + COUNT, UTC))
-    with pytest.raises(Failure, match="ha-log: it is encoded in UTF-16"):
+    with pytest.raises(Failure, match="ha-log:1: the file's encoding is not UTF-8"):
         read_window([stored_file_at(path)], "n1", START, START + COUNT, UTC)

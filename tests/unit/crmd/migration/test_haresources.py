@@ -166,7 +166,7 @@ MALFORMED = [
     ("node1 10.0.0.1\nnode2 10.0.0.1/24", "haresources:2: error: already used on line 1: '10.0.0.1'; expected each address and mount point in only one"),
     ("node1 Filesystem::a::/w\nnode2 Filesystem::b::/w", "haresources:2: error: already used on line 1: '/w'; expected each"),
     ("node1 web::a\x01b", "haresources:1: error: invalid characters: 'web::a\\x01b'; expected printable characters"),
-    ("node1 ht\0pd", "haresources:1: error: the line contains a NUL byte; expected text"),
+    ("node1 ht\0pd", "haresources:1: error: the file's encoding is not UTF-8"),
     ("# a\nnode1 httpd \\\n  10.0.0.1/99\n", "haresources:3: error: invalid prefix length: '99'; expected"),
 ]  # fmt: skip
 

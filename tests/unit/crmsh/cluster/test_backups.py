@@ -477,3 +477,9 @@ def test_the_service_that_a_unit_activates_is_saved_too(kind):
     document = Document.from_bytes(f"<cib><configuration><resources>{job}</resources></configuration></cib>".encode())
     assert "/etc/systemd/system/job.service" in map(str, required_files.programs(document))
     assert "/etc/systemd/system/job.service.d" in map(str, required_files.directories(document))
+
+
+def test_a_backup_with_an_ha_cf_in_utf_16_is_converted() -> None:
+    files = tuple(replace(each, content=each.content.decode().encode("utf-16")) for each in SMALL.files)
+    restored = from_bytes(to_bytes(replace(SMALL, files=files)), "file")
+    assert content(restored.files, "ha.cf") == content(SMALL.files, "ha.cf")

@@ -321,7 +321,7 @@ def test_damaged_rotated_log_does_not_hide_the_current_log(cib: Path, tmp_path: 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_extra_file_without_timestamps_is_copied_whole(cib: Path, tmp_path: Path, encoding: str) -> None:
     (tmp_path / "notes").write_text(f"größe=1\npassword={SECRET}\n", encoding=encoding)
     part, _ = collect(cib, f"-E {tmp_path}/notes")

@@ -295,7 +295,7 @@ def test_commands_come_from_standard_input_too(cib: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr("sys.stdin", io.StringIO("configure\nshow db\n"))
     assert crm.main([]) == 0
     assert capsys.readouterr().out == "primitive db Dummy\n"
-    for encoding in ("utf-8-sig", "utf-16"):
+    for encoding in ("utf-8-sig", "latin-1"):
         data = io.BytesIO("configure\r\n# f\u00fcr\r\nshow db\r\n".encode(encoding))
         monkeypatch.setattr("sys.stdin", io.TextIOWrapper(data, encoding="latin-1"))
         assert crm.main([]) == 0

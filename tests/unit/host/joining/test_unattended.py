@@ -100,7 +100,7 @@ def test_machine_must_match_its_entry(here: str, error: str) -> None:
         local_links(parse_nodes(NODES), here, [Interface("eth0", "10.0.0.1", 24, 1500)])
 
 
-@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig"])
 def test_encoding_and_blank_lines_do_not_change_a_key(session: ShellSession, tmp_path: Path, encoding: str) -> None:
     (path := tmp_path / "key").write_bytes(f"\r\n {KEY} \r\n\r\n".encode(encoding))
     assert read_secret_line(session, str(path), "a key") == (KEY, f"{path}:2")
