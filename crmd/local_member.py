@@ -79,7 +79,6 @@ from crmd.peer_messages import (
     TryToReach,
     Vote,
 )
-from crmd.recorded import remote_feature_set
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.start_state import exemption, store_start_state
 from crmd.serving.private_attribute_requests import PRIVATE_TIMER, PrivateRequests
@@ -160,11 +159,10 @@ class LocalMember:
         self.membership = membership = KnownMembership()
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
-        self.election.goes_ahead = lambda: remote_feature_set.is_declared(cib)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
         self._settings = settings
         links = count(1)
-        self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)
+        self.connections = Connections(outbox, me, cib, membership, node.recorder, links, lambda: self.follower.serving)
         self.pings = Pings(outbox, links)
         self.follower = follower = Follower(
             outbox,
@@ -401,9 +399,6 @@ class LocalMember:
 
     # remote nodes
 
-    def _serves_for_remotes(self) -> bool:
-        return self.follower.serving and self.follower.dc_knows_remotes
-
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
         """Dispatch a message or disconnection from a remote node.
 
@@ -464,9 +459,8 @@ class LocalMember:
                 if term == self.follower.term:
                     document = self.cib.document.to_compact_bytes()
                     self._outbox.send(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
-            case JoinAck(term, private, remote_nodes):
+            case JoinAck(term, private):
                 if self.follower.acknowledged(term, private):
-                    self.follower.dc_knows_remotes = remote_nodes
                     self.follower.dc_applies_start_state = message.start_states
                     self.follower.dc_keeps_attributes = message.keeps_attributes
                     self.local_fencer.wants_history((sender,), now)

@@ -22,7 +22,7 @@ FEATURE_SET = "3.20.5"
 """The Pacemaker feature set that Pacekeeper implements."""
 
 WITH_REMOTE_NODES = "3.20.5.1"
-"""The feature set of a CIB that uses remote nodes, guests or bundles. No higher one is accepted."""
+"""The feature set of a CIB with remote nodes, guests or bundles, which release 1.2 needs. No higher one is accepted."""
 
 SECURE_DIGEST_SINCE = "3.16.0"
 """First feature set in which secure digests cover the same names as full ones."""

@@ -36,7 +36,7 @@ from crmd.dc.remote import bundle_node_mapping
 from crmd.dc.remote.action_routing import Routes
 from crmd.dc.remote.bundle_node_mapping import NodeReport
 from crmd.dc.remote.session import LinkLost
-from crmd.dc.remote.transition_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
+from crmd.dc.remote.transition_filter import activates_in_container, changes_connections
 from crmd.dc.reprobing import Reprobing
 from crmd.dc.result_classification import FailureOffsets, Judgement, describe_result, judge
 from crmd.dc.results import ResultIntake
@@ -47,7 +47,6 @@ from crmd.dc.transition_log import action_fields, loop_notices, transition_ended
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
     LEFT_RUNNING,
-    REMOTE_NODES,
     CancelOrder,
     ForgetOrder,
     JoinRequest,
@@ -537,10 +536,6 @@ class Execution:
             self.routes.send(node, CancelOrder(stamp, key, resource, meta(action, "operation", "monitor"), interval))
         elif is_delete(action):
             self.routes.send(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
-        elif self._join.lacks(node, REMOTE_NODES) and (connection_of(action) or starts_a_bundle(action)):
-            why = f"{node} runs a version that does not support remote nodes, guest nodes or bundles"
-            code = OcfExit.OK if action.task == "stop" else OcfExit.NOT_INSTALLED
-            self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
         else:
             self._log_request(action, key, node)
             order = Order(stamp, self.probe_retries.mark(node, operation_of(action, key), self.graph, now))

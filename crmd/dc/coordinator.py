@@ -572,7 +572,7 @@ class Coordinator:
             return
         self.private.clear_stale_remote_nodes()
         if requests := self.remotes.upkeep(self._quorum):
-            self._outbox.write(Upkeep("record whether remote nodes are in use"), requests)
+            self._outbox.write(Upkeep("record that remote nodes are in use"), requests)
             return
         if now < self.remotes.joins.wait_until and self.remotes.joins.pending:
             if self._held_until != self.remotes.joins.wait_until:

@@ -304,15 +304,6 @@ class Join:
             shared = tuple(ability for ability in shared if ability in known)
         return shared
 
-    def some_lack(self, ability: str) -> bool:
-        """Return whether any member is known to lack a capability."""
-        return any(self.lacks(name, ability) for name in self._members)
-
-    def lacks(self, name: str, ability: str) -> bool:
-        """Return whether the named member is known to lack a capability."""
-        entry = self._members.get(name)
-        return entry is not None and entry.request is not None and ability not in entry.request.knows
-
     def find(self, name: str) -> JoinMember | None:
         """Return a node's join state, or None if the node is not a current cluster member."""
         return self._members.get(name)
@@ -321,6 +312,10 @@ class Join:
         """Return whether the member has completed its join and accepts action requests."""
         entry = self._members.get(name)
         return entry is not None and entry.phase is JoinPhase.CONFIRMED
+
+    def joined_members(self) -> list[str]:
+        """Return the members that have completed their join."""
+        return [name for name in self._members if self.joined(name)]
 
     @property
     def requests_in(self) -> bool:

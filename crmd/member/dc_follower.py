@@ -116,8 +116,6 @@ class Follower:
         self.private = PrivateAttributes()
         self.dc_keeps_private = False
         """Whether the most recently joined DC supports private attributes."""
-        self.dc_knows_remotes = False
-        """Whether the most recently joined DC supports remote nodes."""
         self.dc_applies_start_state = False
         """Whether the most recently joined DC supports start states."""
         self.dc_keeps_attributes = False
@@ -192,7 +190,7 @@ class Follower:
         if self._accepted_dc.offered(term) is not OfferVerdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
-        self.dc_keeps_private = self.dc_knows_remotes = True
+        self.dc_keeps_private = True
         return True
 
     def forget_dc(self) -> None:

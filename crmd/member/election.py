@@ -2,8 +2,7 @@
 
 See docs/design/election.md for the safety argument.
 
-- The acting DC wins if there is one, then the controller with the longest uptime, then the lowest name. While remote
-  nodes are in use, members that are aware of them outrank all others.
+- The acting DC wins if there is one, then the controller with the longest uptime, then the lowest name.
 - The collector is the first member with a running controller. It requests the votes and announces the winner. If it
   does not respond, the next member is tried. After two collectors, or at once in a small cluster, every member
   broadcasts its vote and counts for itself.
@@ -15,7 +14,6 @@ See docs/design/election.md for the safety argument.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import msgspec
@@ -38,8 +36,6 @@ MEMBERS_PER_TIMEOUT = 16
 """Each multiple of this many members extends the timeouts, because a collector or DC has more messages to process."""
 TIMEOUT_FACTOR_MAX = 16
 MINUTE_MS = 60_000
-AHEAD = 1_000_000
-"""A ranking bonus that exceeds the number of members of any cluster."""
 
 
 class Candidacy(msgspec.Struct, frozen=True):
@@ -128,11 +124,6 @@ class Election:
         """The state of the current round, or None once its winner is known."""
         self.standing = Candidacy(is_dc=False, served=0)
         """This node's candidacy, which the controller updates and each new round reads."""
-        self.goes_ahead: Callable[[], bool] = lambda: False
-        """Returns whether this node must outrank older releases.
-
-        The vote encodes that in fields that they understand.
-        """
         self.comes_late = False
         """Whether this controller started within an existing view.
 
@@ -263,8 +254,6 @@ class Election:
     def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Round:
         # Read before RoundBegan makes the controller resign.
         standing, minutes = self.standing, (now - self._started) // MINUTE_MS
-        if self.goes_ahead():
-            standing = Candidacy(is_dc=True, served=AHEAD + standing.served)
         vote = Vote(self._view, round_, self._incarnation, standing.is_dc, standing.served, minutes)
         collected = len(self._members) > ALL_TO_ALL_MAX and not self.comes_late
         count = _Round(now, now, {self._me: vote}, self._running()[:COLLECTORS] if collected else [])
@@ -305,7 +294,7 @@ class Election:
         if follows and vote.collector == self._me:
             self._vote_to(count, self._me, now)
         elif follows and vote.collector == ALL and sender == count.collector:
-            self._vote_to(count, ALL, now)  # The sender counts only for itself, as older releases do.
+            self._vote_to(count, ALL, now)  # The expected collector counts only for itself.
         elif follows and vote.collector == sender:
             count.overdue = vote.awaited
             self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms)
@@ -352,7 +341,7 @@ class Election:
 
     def _elect(self, count: _Round) -> None:
         winner = min(count.votes, key=lambda name: rank(name, count.votes[name]))
-        # Members that broadcast count for themselves, and may run a release that does not understand results.
+        # Members that broadcast count for themselves.
         followers = tuple(name for name, vote in count.votes.items() if name != self._me and vote.collector != ALL)
         if count.collector == self._me and followers:
             self._outbox.put(SendToMembers(followers, replace(self._vote(count), winner=winner, awaited=())))

@@ -149,16 +149,6 @@ def absent(name: str, why: str) -> list[Request]:
     return [status.update_remote_state(name, in_ccm="0", absent=why)]
 
 
-def unused(name: str, why: str) -> list[Request]:
-    """Return the CIB request that stops the cluster from connecting to or fencing a remote node, while remote nodes
-    cannot be used yet.
-
-    The request does not record the node as down, because a node that the cluster has never seen may be running
-    resources.
-    """
-    return [status.update_remote_state(name, absent=why)]
-
-
 def clear_absence(cib: CibView, name: str) -> list[Request]:
     """Return the CIB request that removes a remote node's `absent` marker, so that the cluster tries to connect to the
     node again.

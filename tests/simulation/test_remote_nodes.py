@@ -3,21 +3,19 @@
 import pytest
 
 from cib.requests import Request
-from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
+from cib.status import update_remote_state
+from cib.typed_views.status_view import remote_states
 from crmd.dc.action_execution import Execution
 from crmd.member.reachability_probes import Pings
 from crmd.messages import ApplyCib, CleanupResource, Fence
 from crmd.peer_messages import RemoteState
 from heartbeat.messages import ClusterSettings
 from heartbeat.supervision.supervisor import HANG_MS
-from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
 from lab.simulator.nodes.remote_links import SimulatedLink
-from lab.simulator.scenario import GUEST, LAUNCHER, Scenario, connection, launcher, names, primitive
+from lab.simulator.scenario import GUEST, LAUNCHER, connection, launcher, primitive
 from lab.simulator.scripted_cluster import DEVICE, SETTINGS, Stage
-from lab.simulator.world import World
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
-from tests.simulation.earlier_members import earlier_members
 
 pytestmark = pytest.mark.simulation
 
@@ -151,68 +149,34 @@ def test_the_lease_applies_again_after_maintenance():
     assert stage.violations == []
 
 
-@pytest.mark.parametrize("earlier", ["n1", "n2"])
-def test_remote_nodes_wait_until_all_members_support_them(earlier):
-    world = World(1)
-    cluster = SimulatedCluster(world, Scenario(1, names(3), fencing=True, faults=(), remotes=REMOTES))
-    with earlier_members(earlier):
-        cluster.start()
-        world.run(15_000)
-    assert [(each.owner, each.boots) for each in cluster.remotes.values()] == [("", 1), ("", 1)]
-
-    cluster.machines[earlier].controller.die("updated")
-    world.run(25_000)
-
-    assert cluster.unsettled() == ""
-    assert [each.boots for each in cluster.remotes.values()] == [1, 1]
-
-
 def feature_sets(stage):
     return {stage.controller(each.name).document.root.get("crm_feature_set") for each in stage.live()}
 
 
-def test_an_old_version_member_that_joins_later_gets_no_connection_and_wins_no_election():
-    stage = running()
-    stage.clients.prefer("r1", "a")
-    stage.run(3_000)
-
-    with earlier_members("a"):
-        for name in MEMBERS:
-            stage.kill_controller(name)
-        stage.run(20_000)
-
-    assert stage.acting_dc() != "a"
-    assert stage.remotes["r1"].owner in ("b", "c")
-    assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
-    assert any(line.startswith("a runs a version that does not support") for line in stage.state("b").advice)
-
-
-def test_the_cib_blocks_scheduling_by_old_versions_only_while_it_has_remote_nodes():
-    stage = running()
-    assert feature_sets(stage) == {WITH_REMOTE_NODES}
-
-    sections = ("constraints", "resources")
-    stage.ask("a", ApplyCib(1, tuple(Request("replace", section=each, xml=f"<{each}/>".encode()) for each in sections)))
-    stage.run_until(lambda: FEATURE_SET in feature_sets(stage))
-
-    assert stage.where("db") == []
-
-
-def test_one_of_two_members_does_not_use_a_remote_node_unknown_to_its_peer():
+def test_one_of_two_members_uses_a_remote_node_and_records_that_for_release_1_2():
     stage = Stage("a", "b", cib=cib(REMOTES, fencing=False).replace('<node id="c" uname="c"/>', ""), remotes=REMOTES)
     stage.boot("a", *REMOTES)
     stage.run(10)
     stage.install("a")
-    stage.run(10_000)
-    assert stage.where("db") == []
-    assert any("more than half of the nodes" in line for line in stage.state("a").advice)
-
-    stage.boot("b")
-    stage.run(10)
-    stage.install("a", "b")
 
     stage.run_until(lambda: stage.where("db") == ["r1"])
-    assert feature_sets(stage) == {WITH_REMOTE_NODES}
+
+    assert feature_sets(stage) == {"3.20.5.1"}
+
+
+def test_a_remote_node_that_release_1_2_marked_as_unused_is_connected():
+    stage = Stage(*MEMBERS, cib=cib(REMOTES, fencing=False), remotes=REMOTES)
+    stage.boot(*MEMBERS)
+    stage.run(10)
+    stage.install(*MEMBERS)
+    stage.run(120_000)
+    mark = update_remote_state("r1", absent="its first use waits until more than half of the nodes are up")
+
+    stage.ask("a", ApplyCib(1, (mark,)))
+    stage.clients.prefer("r1", "a")
+    stage.run(10_000)
+
+    assert not any("first use" in each.absent for each in remote_states(stage.controller("a").document))
 
 
 @pytest.mark.parametrize("is_reached", [True, False])

@@ -13,5 +13,4 @@ Modules that write the CIB, send messages or set timers:
     joins         handles the messages that members relay from remote nodes
     nodes         applies the states to each decision, and runs their deadlines
     reachability  has members ping nodes that were unreachable
-    mixed_version_guard     delays the first use until all members support remote nodes
 """

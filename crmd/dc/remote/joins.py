@@ -10,7 +10,6 @@ from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, JoinRecorded, Upkeep
 from crmd.dc.remote import bundle_node_mapping
-from crmd.dc.remote.reachability import capable_members
 from crmd.dc.remote.session import Joined
 from crmd.peer_messages import (
     Leased,
@@ -113,7 +112,7 @@ class RemoteJoins:
                     self._execution.remote_lost(node, now)
                     self._execution.abort(f"the connection to {node} was lost", now)
             case TryToReach():
-                for each in capable_members(self._join):
+                for each in self._join.joined_members():
                     self._outbox.send(each, message)
             case Results(results) if is_owner:
                 self._execution.receive_results(node, results, now)

@@ -7,17 +7,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from cib.configuration import ConfiguredRemote
+from cib.configuration import ConfiguredRemote, has_bundles
 from cib.requests import Request
 from cib.typed_views.status_view import RemoteStateView, erased_resources
 from cib.typed_views.status_view import remote_states as recorded_states
+from cib.values.parameter_digests import WITH_REMOTE_NODES
+from cib.values.version import ConfigurationVersion
 from crmd.dc.action_execution import Execution
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote import transition_filter
 from crmd.dc.remote.joins import RemoteJoins
-from crmd.dc.remote.mixed_version_guard import NOT_YET_USED, FirstUse
 from crmd.dc.remote.reachability import AFTER_CHANGE_MS, Reachability
 from crmd.dc.remote.session import TRANSITIONS, Answered, Link, NoAnswer, RetryStarted
 from crmd.dc.remote.states import (
@@ -49,6 +50,8 @@ from pengine.graph import Graph
 
 REMOTE_TIMER = Timer(TimerOwner.DC, "remote")
 _FORGET_KEY = "stale-failure"
+_NOT_YET_USED = "its first use waits until more than half of the nodes are up"
+"""The reason with which a DC of release 1.2 marks a remote node as absent before the feature set is written."""
 
 
 class _Observation(NamedTuple):
@@ -89,7 +92,8 @@ class RemoteNodes:
         self._settings = settings
         self._startup_end = started + settings.initdead_ms
         """The time until which a node that was never seen may still be booting."""
-        self._first_use = FirstUse(cib, join)
+        self._declared_at: ConfigurationVersion | None = None
+        """The version at the last attempt to write the feature set, so that a rejected write is not repeated."""
         self._reachability = Reachability(outbox, me, cib, join, execution)
         self._watched: dict[str, _Observation] = {}
         """The nodes that restricted the last graph, as they were at that time."""
@@ -106,19 +110,18 @@ class RemoteNodes:
     # decisions
 
     def upkeep(self, quorum: Quorum) -> list[Request]:
-        """Return the CIB updates that set or clear the flag showing that the cluster uses remote nodes.
+        """Return the CIB updates that record the use of remote nodes, guests or bundles for a DC of release 1.2.
 
-        The updates must be written before the scheduler runs.
+        Such a DC takes a CIB without the feature set `WITH_REMOTE_NODES` to mean that they have never run. It may then
+        mark them as absent, so this also removes those marks. Write the updates before the scheduler runs.
         """
-        if requests := self._first_use.upkeep(quorum):
-            return requests
-        if why := self._first_use.why_not:
-            if not (quorum.quorate or self._cib.options().no_quorum_policy == "ignore"):
-                return []
-            states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
-            unused = (each.name for each in states if not each.in_ccm and each.absent != why)
-            return [request for node in unused for request in remote_node_states.unused(node, why)]
-        waiting = (each.name for each in self._reachability.absent() if each.absent in NOT_YET_USED)
+        document = self._cib.document
+        version = document.version.configuration
+        is_due = document.root.get("crm_feature_set") != WITH_REMOTE_NODES and version != self._declared_at
+        if is_due and quorum.config_writes and (self._cib.remote_nodes() or has_bundles(document)):
+            self._declared_at = version
+            return [Request("modify", xml=f'<cib crm_feature_set="{WITH_REMOTE_NODES}"/>'.encode())]
+        waiting = (each.name for each in self._reachability.absent() if each.absent == _NOT_YET_USED)
         return [request for node in waiting for request in remote_node_states.clear_absence(self._cib, node)]
 
     def admit(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
@@ -128,8 +131,6 @@ class RemoteNodes:
         """
         if changes := transition_filter.maintenance_changes(graph):
             self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_node_states.maintenance(changes))
-        if self._first_use.why_not:
-            graph = transition_filter.without_bundles(graph)
         facts = self._facts(graph, now)
         states = {node: classify(each) for node, each in facts.items()}
         restrictions = {
@@ -145,7 +146,7 @@ class RemoteNodes:
         self.states = states
         self._reachability.lost = [node for node, each in facts.items() if each.graph_fences and self._is_lost(node)]
         self._watched = self._observe(restrictions) if allowed is not graph else {}
-        self.advice = dict.fromkeys((*self._first_use.advice, *self.joins.advice), OTHER) | dict(self._advice(facts))
+        self.advice = dict.fromkeys(self.joins.advice, OTHER) | dict(self._advice(facts))
         if facts:
             allowed = self._await_takeover(allowed, now, quorate=quorate)
             self._set_timer(now)

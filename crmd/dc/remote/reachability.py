@@ -11,8 +11,7 @@ from cib.values.attribute_names import fail_count_name
 from crmd.dc.action_execution import Execution
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
-from crmd.dc.remote.mixed_version_guard import NOT_YET_USED
-from crmd.peer_messages import REMOTE_NODES, TryToReach
+from crmd.peer_messages import TryToReach
 from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.remote_node_states import STOPPED_THERE, state_of
@@ -24,12 +23,6 @@ LONG_INTERVAL_MS = 30_000
 """The ping interval for a node that has an owner, or that failed to authenticate."""
 AFTER_CHANGE_MS = 300
 """The delay of the next ping after a configuration change."""
-
-
-def capable_members(join: Join) -> list[str]:
-    """Return the joined members whose version supports remote nodes."""
-    capable = (each for each in join.members if each.request and REMOTE_NODES in each.request.knows)
-    return [each.member.name for each in capable if join.joined(each.member.name)]
 
 
 class Reachability:
@@ -66,7 +59,7 @@ class Reachability:
             if not (each.launcher or each.has_reconnect_interval)
         }
         found: dict[str, list[str]] = {}
-        for member in capable_members(self._join) if counts else ():
+        for member in self._join.joined_members() if counts else ():
             for name in filter(counts.__contains__, self._cib.transient(member)):
                 found.setdefault(counts[name], []).append(member)
         return found
@@ -74,7 +67,7 @@ class Reachability:
     def schedule(self, now: Milliseconds) -> None:
         """Update the ping schedule, `next_ping`, so that it lists exactly the remote nodes that need to be pinged."""
         urgent = {node: self._execution.routes.session(node).owner is None for node in self.excluded_members()}
-        urgent |= {each.name: each.absent == STOPPED_THERE for each in self.absent() if each.absent not in NOT_YET_USED}
+        urgent |= {each.name: each.absent == STOPPED_THERE for each in self.absent()}
         urgent |= dict.fromkeys(self.lost, True)
         latest = {node: now + (SHORT_INTERVAL_MS if soon else LONG_INTERVAL_MS) for node, soon in urgent.items()}
         self.next_ping = {node: min(at, self.next_ping.get(node, at)) for node, at in latest.items()}
@@ -89,7 +82,7 @@ class Reachability:
         All members ping a lost node. Any other node is pinged by the members that previously failed to connect to it.
         If no member has failed, the members take turns.
         """
-        remotes, members, excluded = self._cib.remote_nodes(), capable_members(self._join), self.excluded_members()
+        remotes, members, excluded = self._cib.remote_nodes(), self._join.joined_members(), self.excluded_members()
         for node in [node for node, at in self.next_ping.items() if at <= now]:
             del self.next_ping[node]
             if node in remotes and members:
@@ -103,6 +96,6 @@ class Reachability:
         if member in self.excluded_members().get(node, ()):
             self._outbox.write(Upkeep("a connection's fail count"), self._cib.clear_failures(member, node))
             self._execution.abort(f"{member} can reach {node} again", now)
-        if state_of(self._cib, node).absent not in ("", *NOT_YET_USED):
+        if state_of(self._cib, node).absent:
             self._outbox.write(Upkeep("a remote node's return"), remote_node_states.clear_absence(self._cib, node))
             self._execution.abort(f"{node} is reachable again", now)

@@ -13,7 +13,7 @@ from crmd.dc.remote.states import Block, Restriction
 from crmd.recorded.graph_filters import activations, without
 from crmd.recorded.remote_connection_results import CONNECTION, CONNECTS
 from crmd.recorded.transition_actions import interval_ms, meta
-from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph, Synapse
+from pengine.graph import RSC_OP, Action, Graph, Synapse
 
 _Awaited = dict[int, set[str]]
 """The ids of withheld actions, each with the nodes that must first join or be known to be down."""
@@ -26,11 +26,6 @@ def connection_of(action: Action) -> str | None:
         return None
     agent = (resource.standard, resource.provider, resource.type)
     return resource.id if agent == (CONNECTION.standard, CONNECTION.provider, CONNECTION.type) else None
-
-
-def starts_a_bundle(action: Action) -> bool:
-    """Return whether an action starts a container, an address or a connection of a bundle."""
-    return action.task == "start" and action.kind != PSEUDO_EVENT and BUNDLE_PART in (action.attributes or {})
 
 
 def connected_by(graph: Graph) -> set[str]:
@@ -188,11 +183,6 @@ def without_stops(graph: Graph, nodes: Collection[str], *, may_delay_others: boo
     there = {each.id for each in stops if each.node_name in nodes or connection_of(each) in nodes}
     urgent = () if may_delay_others else (each for each in stops if each.id not in there)
     return _without(graph, there - _with_inputs(graph, urgent))
-
-
-def without_bundles(graph: Graph) -> Graph:
-    """Return the graph without the starts of bundles."""
-    return _without(graph, {action.id for action in _actions(graph) if starts_a_bundle(action)})
 
 
 def _actions(graph: Graph) -> Iterator[Action]:

@@ -137,7 +137,7 @@ class FencingWatch(Watch):
         """Check that a DC does not request a fencing that one of its members is already executing."""
         for reset in self._under_way.get(target, ()):
             known = self.world.now - reset.began >= KNOWN_MS and reset.is_awaited and _together(dc, reset.by)
-            if known and reset.by is not dc and self.tells_of_resets(reset.by):
+            if known and reset.by is not dc:
                 self.fail(
                     Invariant.SINGLE_FENCING,
                     f"{dc.name} requests fencing of {target}, which {reset.by.name} has been fencing since "
@@ -147,15 +147,11 @@ class FencingWatch(Watch):
     def start_ordered(self, dc: MachineView, node: MachineView) -> None:
         """Check that a DC starts nothing on a rebooted node that the DC itself is still fencing."""
         for reset in self._under_way.get(node.name, ()):
-            if reset.by is dc and reset.is_awaited and reset.boot < node.boots and self.tells_of_resets(dc):
+            if reset.by is dc and reset.is_awaited and reset.boot < node.boots:
                 self.fail(
                     Invariant.SINGLE_FENCING,
                     f"{dc.name} requests a start on {node.name}, which it began to fence at {reset.began} ms",
                 )
-
-    def tells_of_resets(self, _machine: MachineView) -> bool:
-        """Return whether a member reports its pending fencing operations when it joins. Release 0.1 does not."""
-        return True
 
     def started(self, node: NodeView) -> None:
         """Check that no resource starts on a node whose pending fencing the DC could know about."""

@@ -14,8 +14,7 @@ from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MA
 from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute
 from ipc import exit_codes
 from lab.simulator.scripted_cluster import Stage
-from tests.simulation.earlier_members import earlier_members
-from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, option, running_cluster, three
+from tests.unit.crmd.stack import attributes_of, cib, dummy, option, running_cluster, three
 
 NUMBERS = itertools.count(1)
 
@@ -209,76 +208,20 @@ def test_status_section_acls_apply() -> None:
     assert everywhere(cluster) == {"n1": "1", "n2": "2"}
 
 
-# with members that can't keep them
-
-
-def test_attributes_are_stored_in_the_cib_while_an_older_version_is_a_member() -> None:
-    with earlier_members("n3"):
-        cluster = Stage("n1", "n2", "n3", cib=cib(*STACK))
-        cluster.boot("n1")
-        comes(cluster, "n2")
-        put(cluster, "n1", "1")
-        put(cluster, "n2", "2")
-        assert not any(in_cibs(cluster))
-
-        comes(cluster, "n3")
-        assert everywhere(cluster) == {"n1": "1", "n2": "2"}
-        assert attributes_of(cluster, "n2") == {"lsn": "2"}
-        graphs = len(cluster.graphs)
-        put(cluster, "n2", "value++")
-        put(cluster, "n1", None)
-        put(cluster, "n3", "as its tools write it", private=False)
-        put(cluster, "n3", None, private=False)
-        assert (everywhere(cluster), len(cluster.graphs)) == ({"n2": "3"}, graphs)
-        put(cluster, "n3", "on", "standby", private=False)
-        cluster.settle()
-        assert len(cluster.graphs) > graphs
-
-        cluster.stop_node("n3")
-        cluster.run_until(lambda: cluster.state("n1").members == ("n1", "n2"))
-        assert everywhere(cluster) == {"n2": "3"}
-        assert not any(in_cibs(cluster))
-
-
-def test_each_member_writes_its_own_attributes_under_an_older_dc() -> None:
-    with earlier_members("n1"):
-        cluster = Stage("n1", "n2", "n3", cib=cib())
-        cluster.boot("n2")
-        comes(cluster, "n3")
-        put(cluster, "n3", "3")
-        cluster.run(50)
-        cluster.power_cut("n2")
-        comes(cluster, "n1")
-        assert everywhere(cluster) == {"n3": "3"}
-        assert (cluster.acting_dc(), attributes_of(cluster, "n3")) == ("n1", {"lsn": "3"})
-        put(cluster, "n3", None)
-        assert everywhere(cluster) == {}
-        put(cluster, "n3", "4", dampen_ms=5000)
-        assert attributes_of(cluster, "n3") == {"lsn": "4"}
-
-        comes(cluster, "n2")
-        everywhere(cluster)
-        cluster.crash_and_view("n1", detect_ms=10)
-        assert everywhere(cluster) == {"n3": "4"}
-        assert not any(in_cibs(cluster))
-
-
-@pytest.mark.parametrize("earlier", [(), ("n3",)])
-def test_frequently_changing_value_does_not_abort_transitions(earlier: tuple[str, ...]) -> None:
-    with earlier_members(*earlier):
-        cluster = three()
-        for node in cluster.names:
-            cluster.results[node, "slow", "start"] = (-1, 400)
-        group = f'<group id="more">{dummy("slow")}{dummy("next")}</group>'
-        cluster.ask("n1", ApplyCib(0, (Request("create", section="resources", xml=group.encode()),)))
-        cluster.run_until(lambda: bool(cluster.where("slow")))
-        aborted = cluster.told("transition.aborted")
-        for value in range(1000):
-            put(cluster, "n2", str(value))
-            if cluster.where("next"):
-                break
-        assert cluster.where("next")
-        assert cluster.told("transition.aborted") == aborted
+def test_frequently_changing_value_does_not_abort_transitions() -> None:
+    cluster = three()
+    for node in cluster.names:
+        cluster.results[node, "slow", "start"] = (-1, 400)
+    group = f'<group id="more">{dummy("slow")}{dummy("next")}</group>'
+    cluster.ask("n1", ApplyCib(0, (Request("create", section="resources", xml=group.encode()),)))
+    cluster.run_until(lambda: bool(cluster.where("slow")))
+    aborted = cluster.told("transition.aborted")
+    for value in range(1000):
+        put(cluster, "n2", str(value))
+        if cluster.where("next"):
+            break
+    assert cluster.where("next")
+    assert cluster.told("transition.aborted") == aborted
 
 
 @pytest.mark.parametrize(

@@ -32,7 +32,7 @@ class Electorate:
         self.outcome: dict[str, WonElection | LostElection] = {}
         self.late: list[tuple[str, str]] = []
         self.silent: set[str] = set()
-        self.released: set[str] = set()
+        self.newcomers: set[str] = set()
         self.sent = 0
         self.due: dict[str, int] = {}
         self._queue: list[tuple[str, str, Vote]] = []
@@ -41,7 +41,7 @@ class Electorate:
         members = tuple(sorted(names))
         for name in members:
             if name not in self.silent:
-                self.nodes[name].comes_late = name in self.released  # so it votes to all and counts, as they do
+                self.nodes[name].comes_late = name in self.newcomers
                 states = {other: other in (up or members) for other in members}
                 self.nodes[name].view(number, members, states, now)
                 self.perform(name)
@@ -54,7 +54,7 @@ class Electorate:
                     targets = to or [name for name in self.names if name != node]
                     self._queue += [(node, target, vote) for target in targets]
                     self.sent += len(targets)
-                    assert not (vote.winner and self.released.intersection(targets))
+                    assert not (vote.winner and self.newcomers.intersection(targets))
                 case SetTimer(_, at):
                     self.due[node] = at
                 case CancelTimer():
@@ -217,9 +217,9 @@ def test_round_starts_with_an_announcement_a_vote_and_a_timer() -> None:
     ]
 
 
-def many(count, silent=(), released=()):
+def many(count, silent=(), newcomers=()):
     cluster = Electorate(*(f"n{number:03}" for number in range(1, count + 1)))
-    cluster.silent, cluster.released = set(silent), set(released)
+    cluster.silent, cluster.newcomers = set(silent), set(newcomers)
     cluster.nodes["n005"].standing = Candidacy(is_dc=True, served=2)
     cluster.install(1, *cluster.names)
     return cluster
@@ -269,9 +269,9 @@ def test_a_collector_that_dies_is_replaced_at_once():
     assert cluster.winners() == ["n005"] * 19
 
 
-@pytest.mark.parametrize("released", [["n001"], ["n002"], ["n005"], ["n001", "n002", "n009"]])
-def test_members_on_released_versions_receive_all_votes_without_delay(released):
-    assert many(10, released=released).winners() == ["n005"] * 10
+@pytest.mark.parametrize("newcomers", [["n001"], ["n002"], ["n005"], ["n001", "n002", "n009"]])
+def test_controllers_that_start_within_the_view_receive_all_votes_without_delay(newcomers):
+    assert many(10, newcomers=newcomers).winners() == ["n005"] * 10
 
 
 def test_minority_elects_after_a_size_dependent_timeout_and_logs_missing_votes():
