@@ -18,7 +18,6 @@ from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import serialise
 from cib.typed_views.change_events import Change, classify
-from cib.typed_views.transient_node_attributes import PRIVATE
 from cib.values.attribute_names import attribute_id, transient_place
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
@@ -354,12 +353,10 @@ def move_node_state(document: Document, old: str, new: str) -> tuple[Request, ..
     return delete_node_state(old), Request("modify", section="status", xml=xml, allow_create=True)
 
 
-def set_transient_attribute(node_id: str, name: str, value: str, *, private: bool = False) -> Request:
+def set_transient_attribute(node_id: str, name: str, value: str) -> Request:
     """Set an attribute that is lost when the node restarts; `value++` and `value+=N` add to a present value."""
     kind, set_id, name = transient_place(node_id, name)
     pair = [("id", attribute_id(set_id, name)), ("name", name), ("value", value)]
-    if private:
-        pair.append((PRIVATE, "true"))
     return _into_status(
         f"{tag('node_state', [('id', node_id)])}>{tag('transient_attributes', [('id', node_id)])}>"
         f"{tag(kind, [('id', set_id)])}>{tag('nvpair', pair)}/></{kind}>"

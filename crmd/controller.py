@@ -533,7 +533,6 @@ class Controller:
                     dc.written(writer, outcome, now)
             case WriteEnded(ToolWrite(number), outcome):
                 member.clients.written(number, outcome)
-                member.private.written(number)
             case WriteEnded(MarkWrite(key), outcome):
                 member.leaving.mark_written(key, outcome.text if outcome.rc else "", now)
             case OthersChanged(patch):

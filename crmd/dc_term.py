@@ -359,7 +359,7 @@ class DcTerm:
         for each in changes:
             if isinstance(each, AttributeChanged):
                 self.coordinator.join.add_late_attribute(each.node, each.name, each.value)
-        if abort := abort_for(self.coordinator.private.others_changed(changes)):
+        if abort := abort_for(changes):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:

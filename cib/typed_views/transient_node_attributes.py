@@ -16,9 +16,6 @@ from cib.values.attribute_names import (
     transient_place,
 )
 
-PRIVATE = "private"
-"""Marks the nvpair of a private attribute. These are in the CIB only while some member cannot store them elsewhere."""
-
 _BUILT_IN = (SHUTDOWN, "standby", "maintenance", "terminate", "site-name", "resource-discovery-enabled")
 _BUILT_IN_PREFIXES = ("#", FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE)
 _NAMING = {
@@ -30,13 +27,12 @@ _NAMING = {
 """Maps each tag that can refer to a node attribute to the XML attribute that holds the name."""
 
 
-def transient_values(document: Document, node_id: str, *, only_private: bool = False) -> dict[str, str]:
+def transient_values(document: Document, node_id: str) -> dict[str, str]:
     """Return a node's transient attributes by name."""
     return {
         prefix + pair.get("name", ""): pair.get("value", "")
         for _, content, prefix in _sets(document, node_id)
         for pair in content.iterchildren("nvpair")
-        if not only_private or pair.get(PRIVATE)
     }
 
 

@@ -35,7 +35,6 @@ from crmd.dc.outbox import (
     Happened,
     JoinRecorded,
     NodesEntered,
-    PrivateWritten,
     Purpose,
     ResultsRecorded,
     StartStateWritten,
@@ -777,8 +776,6 @@ class Coordinator:
                     self.register.written(self.recorded_members(), now)
                 else:
                     self._outbox.put(Happened(FsaInput.REJOIN))
-            case PrivateWritten():
-                self.private.written(purpose, "" if ok else reason)
             case CleanedUp():
                 self.clients.cleaned_up(purpose, ok, now)
             case StartStateWritten(node):

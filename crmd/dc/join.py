@@ -313,6 +313,10 @@ class Join:
         entry = self._members.get(name)
         return entry is not None and entry.phase is JoinPhase.CONFIRMED
 
+    def reported_members(self) -> tuple[str, ...]:
+        """Return the members that have answered a join offer of this DC."""
+        return tuple(name for name, entry in self._members.items() if entry.request is not None)
+
     def joined_members(self) -> list[str]:
         """Return the members that have completed their join."""
         return [name for name in self._members if self.joined(name)]

@@ -56,18 +56,6 @@ class CleanedUp(msgspec.Struct, frozen=True, tag=True):
     key: str
 
 
-class PrivateWritten(msgspec.Struct, frozen=True, tag=True):
-    """Identifies a CIB write that adds or removes private node attributes.
-
-    If a client requested the change, `origin` names the client's node.
-    """
-
-    origin: str = ""
-    number: int = 0
-    counted_on: str = ""
-    """The node whose attribute the request incremented, if any."""
-
-
 class NodesEntered(msgspec.Struct, frozen=True, tag=True):
     """Identifies the DC's CIB write that adds the cluster nodes and the `dc-version` property to the configuration.
 
@@ -101,7 +89,7 @@ class Upkeep(msgspec.Struct, frozen=True, tag=True):
 
 
 Purpose = (
-    JoinRecorded | ResultsRecorded | ActionWritten | FencedRecorded | CleanedUp | PrivateWritten | NodesEntered | Upkeep
+    JoinRecorded | ResultsRecorded | ActionWritten | FencedRecorded | CleanedUp | NodesEntered | Upkeep
     | StartStateWritten | ClaimsWritten | ClaimsSaved
 )  # fmt: skip
 

@@ -114,8 +114,6 @@ class Follower:
         self.deaf: tuple[Deaf, ...] = ()
         """The one-way connectivity failures that explain why nodes were lost."""
         self.private = PrivateAttributes()
-        self.dc_keeps_private = False
-        """Whether the most recently joined DC supports private attributes."""
         self.dc_applies_start_state = False
         """Whether the most recently joined DC supports start states."""
         self.dc_keeps_attributes = False
@@ -190,7 +188,6 @@ class Follower:
         if self._accepted_dc.offered(term) is not OfferVerdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
-        self.dc_keeps_private = True
         return True
 
     def forget_dc(self) -> None:
@@ -302,7 +299,6 @@ class Follower:
         if term != self.term or self._pending is not None:
             return False
         self._acknowledged = True
-        self.dc_keeps_private = private is not None
         self.private.merge(private or ())
         return True
 

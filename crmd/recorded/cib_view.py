@@ -201,10 +201,6 @@ class CibView:
         """A node's transient attributes."""
         return transient_values(self.document, self.id_of(name))
 
-    def private(self, name: str) -> dict[str, str]:
-        """Return a node's transient attributes that are marked as private (`crmd.dc.private_attribute_updates`)."""
-        return transient_values(self.document, self.id_of(name), only_private=True)
-
     def history(self, name: str, resource: str = "") -> tuple[HistoryEntryView, ...]:
         """Return a node's operation history, for one resource or for all."""
         node_id = self.id_of(name)
@@ -353,7 +349,7 @@ class CibView:
 
     # writing: attributes
 
-    def set_transient(self, name: str, attribute: str, value: str, *, private: bool = False) -> list[Request]:
+    def set_transient(self, name: str, attribute: str, value: str) -> list[Request]:
         """Return the CIB requests that set a transient node attribute. For `value++` and `value+=N`, an unset attribute
         counts as 0.
 
@@ -367,14 +363,7 @@ class CibView:
         elif attribute in foreign_names(self.document, node_id):
             value = incremented("value", present, value)
             requests.append(status.delete_foreign_attribute(node_id, attribute))
-        return [*requests, status.set_transient_attribute(node_id, attribute, value, private=private)]
-
-    def set_private(self, name: str, attributes: dict[str, str]) -> list[Request]:
-        """Return the requests that store a node's private attributes in the CIB, for members that run an
-        older release.
-        """
-        node_id = self.id_of(name)
-        return [status.set_transient_attribute(node_id, *pair, private=True) for pair in attributes.items()]
+        return [*requests, status.set_transient_attribute(node_id, attribute, value)]
 
     def delete_transient(self, name: str, attributes: Iterable[str]) -> list[Request]:
         """Return the requests that delete transient attributes, including those that other programs wrote."""
@@ -386,34 +375,24 @@ class CibView:
         ]
 
     def replace_transient(self, name: str, attributes: dict[str, str]) -> list[Request]:
-        """Return the requests that replace a node's transient attributes. Private attributes stay marked as private."""
+        """Return the requests that replace a node's transient attributes."""
         if attributes and self.transient(name) == attributes:
             return []
-        node_id, private = self.id_of(name), self.private(name)
+        node_id = self.id_of(name)
         return [
             status.delete_transient_attributes(node_id),
-            *(
-                status.set_transient_attribute(node_id, *pair, private=pair[0] in private)
-                for pair in attributes.items()
-            ),
+            *(status.set_transient_attribute(node_id, *pair) for pair in attributes.items()),
         ]
 
     def set_attribute(
-        self,
-        name: str,
-        attribute: str,
-        value: str | None,
-        *,
-        permanent: bool,
-        set_name: str = "",
-        private: bool = False,
+        self, name: str, attribute: str, value: str | None, *, permanent: bool, set_name: str = ""
     ) -> list[Request]:
         """Return the requests that set a permanent or transient node attribute, or delete it if `value` is None."""
         if not permanent:
             return (
                 self.delete_transient(name, (attribute,))
                 if value is None
-                else self.set_transient(name, attribute, value, private=private)
+                else self.set_transient(name, attribute, value)
             )
         node_id = self.id_of(name)
         if value is None:

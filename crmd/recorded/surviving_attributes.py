@@ -36,10 +36,9 @@ def after_restart(cib: CibView, node: str, table: ResourceTable | None) -> dict[
     }
     if table is None or not has_restarted_in_place(cib, node, table):
         return scores
-    dropped = {*_NEVER_KEPT, *cib.private(node)}
     present = cib.transient(node).items()
     return {
-        name: value for name, value in present if name not in dropped and not name.startswith(PROMOTION_SCORE)
+        name: value for name, value in present if name not in _NEVER_KEPT and not name.startswith(PROMOTION_SCORE)
     } | scores
 
 

@@ -3,12 +3,13 @@
 
 All transient attribute updates pass through here, because an existing attribute stays private or public regardless of
 the request. Agents often delete a private attribute without `--private`. Other updates go on to
-`crmd.serving.requests`, as do all updates if the DC does not support private attributes.
+`crmd.serving.requests`.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Never
 
 from msgspec.structs import replace
 
@@ -26,7 +27,7 @@ from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, Upda
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import NO_TERM, Dampened, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.serving.requests import ToolRequests, ToolWrite
+from crmd.serving.requests import ToolRequests
 from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
 from ipc.time_units import Milliseconds
@@ -52,7 +53,7 @@ class PrivateRequests:
 
     def __init__(
         self,
-        outbox: Outbox[ToolWrite],
+        outbox: Outbox[Never],
         me: str,
         cib: CibView,
         membership: KnownMembership,
@@ -67,8 +68,6 @@ class PrivateRequests:
         self._kept = member.private
         self._clients = clients
         self._open: dict[int, _Open] = {}
-        self._moving = 0
-        """The number of the pending write that moves this node's private attributes into the CIB, or 0."""
         self._dampened: dict[str, dict[str, str]] = {}
         """The dampened values held by the DC of `_dampened_in`, by name and node. Members resend them to a new DC."""
         self._dampened_in = NO_TERM
@@ -84,28 +83,10 @@ class PrivateRequests:
 
     def advance(self, now: Milliseconds) -> None:
         """Retry the waiting requests for private attributes, and resend those that an earlier DC did not answer."""
-        member = self._member
-        if self._kept.nodes and not member.dc_keeps_private and member.is_recorded and not self._moving:
-            # Each member writes its own attributes.
-            self._moving = self._clients.next_number()
-            requests = self._cib.set_private(self._me, self._kept.values_for(self._me))
-            self._outbox.put(ToolWrite(self._moving, tuple(requests), "", "crmd", False))
         for number in list(self._open):
             self._try(number, now)
             if number not in self._open:
                 self._outbox.cancel(PRIVATE_TIMER.of(number))
-
-    def written(self, number: int) -> None:
-        """Handle a finished CIB write.
-
-        If it moved the private attributes into the CIB, clear their in-memory copies.
-        """
-        if number != self._moving:
-            return
-        self._moving = 0
-        if self._member.serving and not self._member.dc_keeps_private:
-            for node in self._kept.nodes:
-                self._kept.put(node, {}, self._member.term)
 
     def on_reply(self, sender: str, answer: ForwardAnswer) -> None:
         """Complete a private attribute request if the reply comes from the current DC.
@@ -163,25 +144,18 @@ class PrivateRequests:
         if request.value is None and self._clients.is_node(request.node):
             self._kept.note_deleted(request.node, request.name)
         if entry.sent_in == NO_TERM and not self._is_private(request):
-            self._pass_on(number, replace(request, private=False), now)
+            del self._open[number]
+            self._clients.submit(replace(entry.event, request=replace(request, private=False)), now)
         elif not member.serving or entry.sent_in == member.term:
             return
         elif failed := self._refusal(request, entry.event.user):
             self._close(number, failed)
-        elif member.dc_keeps_private:
+        else:
             entry.sent_in = member.term
             self._outbox.put(TellDc(Forward(number, replace(request, private=True), entry.event.user)))
-        elif not self._kept.nodes:
-            self._pass_on(number, replace(request, private=True, dampen_ms=0), now)
-
-    def _values(self, node: str) -> dict[str, str]:
-        """Return a node's private attributes from both memory and the CIB, since they may be moving from one to the
-        other.
-        """
-        return self._kept.values_for(node) | self._cib.private(node)
 
     def _is_private(self, request: UpdateAttribute) -> bool:
-        if request.name in self._values(request.node):
+        if request.name in self._kept.values_for(request.node):
             return True
         return request.private and request.name not in self._cib.transient(request.node)
 
@@ -197,13 +171,13 @@ class PrivateRequests:
         if not rights.write:
             text = f"permission denied: the ACLs do not allow you to change the attribute {name} of {node}"
             return Failed(0, exit_codes.INSUFFICIENT_PRIVILEGES, text)
-        why = limit_error(node, self._values(node), name, request.value)
+        why = limit_error(node, self._kept.values_for(node), name, request.value)
         return Failed(0, exit_codes.DATA_ERROR, why) if why else None
 
     def _read(self, request: QueryPrivate, user: str) -> PrivateValues | Failed:
         only = self._cib.name_of(request.node) if request.node else ""
         nodes = (only,) if only else dict.fromkeys((*self._cib.node_rows(), *self._kept.nodes))
-        private = [(node, name, value) for node in nodes for name, value in self._values(node).items()]
+        private = [(node, name, value) for node in nodes for name, value in self._kept.values_for(node).items()]
         deleted = [(node, name, "") for node, name in self._kept.deleted]
         kinds = [
             [each for each in kind if only in ("", each[0]) and request.name in ("", each[1])]
@@ -226,9 +200,6 @@ class PrivateRequests:
         latest = {(node, name): value for name, values in told.items() for node, value in values.items()}
         latest |= {(node, name): value for node, name, value in self._clients.waiting_attributes()}
         return [(node, name, value) for (node, name), value in latest.items()]
-
-    def _pass_on(self, number: int, request: UpdateAttribute, now: Milliseconds) -> None:
-        self._clients.submit(replace(self._open.pop(number).event, request=request), now)
 
     def _close(self, number: int, reply: ClientReply) -> None:
         entry = self._open.pop(number)

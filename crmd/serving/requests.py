@@ -324,18 +324,18 @@ class ToolRequests:
             change = set_delay(request.name.removeprefix(DELAY), request.value or "")
             self._outbox.put(ToolWrite(number, (change,), user, program, False))
             return
-        if not request.private and (delay_ms := stored_delay_ms(self._cib, node, request.name)) is not None:
+        if (delay_ms := stored_delay_ms(self._cib, node, request.name)) is not None:
             request = msgspec.structs.replace(request, dampen_ms=delay_ms)
         # The DC must learn of an update that overtakes a dampened value, or it would write the old value afterwards.
         if (request.dampen_ms or self._waits(node, request.name)) and self._may_wait(request, user):
-            passed = msgspec.structs.replace(request, node=node, private=False)
+            passed = msgspec.structs.replace(request, node=node)
             forward = self._dampened[number] = Forward(number, passed, user)
             self._outbox.put(TellDc(forward))
             if request.dampen_ms:
                 self._close(number, Done(request.id))
                 return
         requests = self._cib.set_attribute(
-            node, request.name, request.value, permanent=permanent, set_name=request.set_name, private=request.private
+            node, request.name, request.value, permanent=permanent, set_name=request.set_name
         )
         if requests:
             self._outbox.put(ToolWrite(number, tuple(requests), user, program, False))
