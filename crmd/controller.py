@@ -151,7 +151,7 @@ class Controller:
         self._inbox: deque[PeerMessage] = deque()
         """Messages that this node sent to itself."""
         self._outbox: Outbox[PartEffect] = Outbox()
-        self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_support, self._is_recorded)
+        self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_joined, self._is_recorded)
         self._dc: DcTerm | None = None
         self._handover = EarlierTerms(settings.last_transition)
         self._published_state: ClusterState | None = None
@@ -258,7 +258,7 @@ class Controller:
             advice=texts,
             topics=topics,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
-            all_know=self._shared_abilities(),
+            all_know=ABILITIES if self._all_joined() else (),
             node_ids=membership.settings.node_ids,
         )
 
@@ -285,15 +285,11 @@ class Controller:
             notices[self._tcp_unavailable.describe(self._me)] = Topic(TCP_UNAVAILABLE, peers)
         return notices | status_warnings.edit_notices(edits) if (edits := self.pending_edits) else notices
 
-    def _all_support(self, ability: str) -> bool:
-        return ability in self._shared_abilities()
-
-    def _shared_abilities(self) -> tuple[str, ...]:
+    def _all_joined(self) -> bool:
         if self._dc is not None:
-            return self._dc.coordinator.join.shared_abilities()
+            return self._dc.coordinator.join.all_reported
         follower = self._member.follower
-        reported = follower.status.all_know if follower.serving and follower.status is not None else ()
-        return tuple(ability for ability in ABILITIES if ability in reported)
+        return follower.serving and follower.status is not None and bool(follower.status.all_know)
 
     def _is_recorded(self) -> bool:
         return self.is_dc or self._member.follower.is_recorded
@@ -361,8 +357,8 @@ class Controller:
         self._input(FsaInput.OFFER)
 
     def _complete_join(self) -> None:
-        """Confirm the join, or repeat it if the DC lacks the current executor's state or this node's attributes."""
-        if self._member.node.has_unreported_state or self._member.follower.rescue_attributes():
+        """Confirm the join, or repeat it if the DC lacks the current executor's state."""
+        if self._member.node.has_unreported_state:
             self._join_again()
         else:
             self._input(FsaInput.JOINED)
@@ -614,7 +610,6 @@ class Controller:
                 self._flush_outbox()
                 follower.answer_offer(member.is_leaving, now)
             case FsaAction.SERVE:
-                member.store_own_start_state(now)
                 follower.serve(quorate=membership.quorum.quorate)
                 member.clients.new_dc(follower.term.dc)
                 member.connections.joined(now)

@@ -26,7 +26,7 @@ from crmd.events import (
     ToClient,
     ToHeartbeat,
 )
-from crmd.local_cib_replica import CibEffect, LocalReplica, NodeWrite, dc_role, member_role
+from crmd.local_cib_replica import CibEffect, LocalReplica, dc_role, member_role
 from crmd.member.dc_follower import OFFER_TIMER, Follower, LetGo
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
@@ -56,7 +56,6 @@ from crmd.node_shutdown import NodeShutdown
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     NO_TERM,
-    RACE_RULES,
     CancelOrder,
     CibHere,
     Dampened,
@@ -80,7 +79,6 @@ from crmd.peer_messages import (
     Vote,
 )
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.start_state import exemption, store_start_state
 from crmd.serving.private_attribute_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.states import FsaInput, State
@@ -142,18 +140,17 @@ class LocalMember:
         replica: Replica,
         fencer: Fencer,
         now: Milliseconds,
-        all_know: Callable[[str], bool],
+        all_joined: Callable[[], bool],
         is_recorded: Callable[[], bool],
     ) -> None:
         """Create the controller components that run on every cluster node.
 
-        Two callbacks provide information from the DC. `all_know` returns whether all members support a given
-        capability. `is_recorded` returns whether the DC has written all members' states to the CIB.
+        Two callbacks provide information from the DC. `all_joined` returns whether all members have answered its join
+        offer. `is_recorded` returns whether the DC has written all members' states to the CIB.
         """
         me = self._me = settings.node
         self._outbox = outbox
         self._replica = replica
-        self._all_know = all_know
         self.started = now
         self.cib = cib = CibView(replica, settings.zone)
         self.membership = membership = KnownMembership()
@@ -180,10 +177,10 @@ class LocalMember:
         self._device_queries = DeviceQueries(outbox, me, cib, node.open_orders)
         self.files = LocalFiles(outbox)
         self.clients = ToolRequests(
-            outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
+            outbox, me, settings.incarnation, cib, membership, node.open_orders, all_joined, is_recorded
         )
         self.private = PrivateRequests(outbox, me, cib, membership, follower, self.clients)
-        self.leaving = NodeShutdown(outbox, settings, membership, node, follower, cib, self.local_replica, all_know)
+        self.leaving = NodeShutdown(outbox, settings, membership, node, follower, cib, self.local_replica, all_joined)
 
     @property
     def is_leaving(self) -> bool:
@@ -205,7 +202,6 @@ class LocalMember:
 
     def welcomed(self, message: Welcome, state: State, now: Milliseconds) -> None:
         """Initialise the settings and membership from the cluster stack's `Welcome` message."""
-        self.follower.takes_files = message.takes_files
         self.cib.voters = message.nodes
         self.cib.apply_settings(message.settings)
         self.membership.welcomed(message)
@@ -361,26 +357,6 @@ class LocalMember:
         assert self.membership.view is not None
         self.follower.recorded = self.membership.view.members
         self.election.join_completed()
-        if len(self.membership.names) > 1:
-            self.membership.peers_share_race_rules = self._all_know(RACE_RULES)
-
-    def store_own_start_state(self, now: Milliseconds) -> None:
-        """Write this node's start state if the DC's release cannot. Call this before confirming the join.
-
-        Messages keep their order, so the write precedes the DC's first scheduler run. It is forced, because such a DC
-        has no other way to hold the node.
-        """
-        state = self.follower.start_state
-        if state and not self.follower.dc_applies_start_state:
-            if not exemption(self.cib, self._me):
-                requests = tuple(store_start_state(self.cib, self._me, state))
-                self.local_replica.write(NodeWrite(), requests, now, force=True)
-            if self.membership.quorum.config_writes:  # Otherwise the majority's CIB may replace this one.
-                self._settle_start_state()
-
-    def _settle_start_state(self) -> None:
-        self.follower.start_state = ""
-        self._outbox.put(StartStateSettled())
 
     # the executor
 
@@ -461,12 +437,11 @@ class LocalMember:
                     self._outbox.send(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
             case JoinAck(term, private):
                 if self.follower.acknowledged(term, private):
-                    self.follower.dc_applies_start_state = message.start_states
-                    self.follower.dc_keeps_attributes = message.keeps_attributes
                     self.local_fencer.wants_history((sender,), now)
                     self.local_replica.role(member_role(term, self.cib.voters, self.membership.quorum), now)
             case StartStateSettled():
-                self._settle_start_state()
+                self.follower.start_state = ""
+                self._outbox.put(message)
             case DcStatus():
                 self.local_replica.save_commit_mark(message.commit_mark)
                 if self.follower.dc_status(sender, message, now) and self.follower.is_recorded:

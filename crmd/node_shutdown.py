@@ -19,7 +19,7 @@ from crmd.member.local_executor import LocalExecutor
 from crmd.member.local_resource_stop import LEAVE_TIMER, EverythingStopped
 from crmd.member.membership import KnownMembership
 from crmd.outbox import Outbox
-from crmd.peer_messages import LEFT_RUNNING, OrderDone
+from crmd.peer_messages import OrderDone
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.legacy_records import LeftResource, to_text
 from heartbeat.messages import Reset, StopReady, StopWaits
@@ -38,11 +38,11 @@ class NodeShutdown:
         member: Follower,
         cib: CibView,
         local_replica: LocalReplica,
-        all_know: Callable[[str], bool],
+        all_joined: Callable[[], bool],
     ) -> None:
         """Create the component that shuts this node down.
 
-        `all_know` returns whether all members support a capability.
+        `all_joined` returns whether all members have answered the DC's join offer.
         """
         self._outbox = outbox
         self._me = settings.node
@@ -52,7 +52,7 @@ class NodeShutdown:
         self._member = member
         self._cib = cib
         self._local_replica = local_replica
-        self._all_know = all_know
+        self._all_joined = all_joined
         self.reason = ""
         """The reason for the shutdown, or empty if none was requested."""
         self.due = False
@@ -124,9 +124,9 @@ class NodeShutdown:
         failed to stop.
 
         Leaving them running requires a CIB record that stops other nodes from starting them. Return None if that record
-        cannot be used, because this node has not joined a DC or some member does not support it.
+        cannot be used, because this node or another member has not joined the DC.
         """
-        if not self._member.serving or not self._all_know(LEFT_RUNNING):
+        if not self._member.serving or not self._all_joined():
             return None
         active = unmanaged_among(self._cib.document, self._me, self._node.active.names())
         return frozenset((*active, *self._node.active.stop_failed()))
@@ -175,8 +175,8 @@ class NodeShutdown:
         if self._leaves:
             names = ", ".join(left.id for left in self._leaves)
             text = (
-                f"stopping {names} instead of leaving it running: another node runs an older release that "
-                "would start it a second time"
+                f"stopping {names} instead of leaving it running: another member has not joined the DC, "
+                "and could start it a second time"
             )
             self._outbox.note("warning", "leave.stops_all", text)
         self._leave(by, ())

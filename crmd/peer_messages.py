@@ -42,41 +42,15 @@ class Term(msgspec.Struct, frozen=True, order=True):
 
 NO_TERM = Term(0, 0, "")
 LEFT_RUNNING = "left-running"
-"""Capability: honours the mark for resources that a stopped node left running."""
-FENCING_CHECKS = "fencing-checks"
-"""Capability: tests its fence devices for another member (`CheckFencing`)."""
-DAMPENING = "dampening"
-"""Capability: dampens attribute changes as DC (`UpdateAttribute.dampen_ms`)."""
-FILES = "files"
-"""Capability: changes and reloads ha.cf and authkeys online (`FilesOrder`)."""
-NODE_NUMBERS = "node-numbers"
-"""Capability: assigns numeric node IDs and never reuses one."""
 PRIVATE_ATTRIBUTES = "private-attributes"
-"""Capability: stores private attributes outside the CIB (`PrivateChanged`)."""
-NODE_TASKS = "errands"
-"""Capability: performs node tasks for clients on other nodes (`crmd.messages.NodeTask`)."""
 REMOTE_NODES = "remote-nodes"
-"""Capability: connects to remote nodes and runs agents in containers (`ToRemote`, `TryToReach`)."""
 DRILLS = "drills"
-"""Capability: rolls back a live drill as DC, and records its outages as planned (`crmd.running_drill_record`)."""
-WAITING_VALUES = "waiting-values"
-"""Capability: reports dampened values that the DC has not written yet (`Dampened`)."""
-SERVICE_RELOADS = "service-reloads"
-"""Capability: reloads a running service on request (`ReloadResource`)."""
 TRANSIENT_UTILIZATION = "transient-utilization"
-"""Capability: stores transient attributes whose names begin with `#utilization:` as node capacity."""
-CLAIMS = "claims"
-"""Capability: maintains the claim ledger as DC (`crmd.claims`)."""
-RACE_RULES = "race-rules"
-"""Capability: orders a fence race by the rules of `stonith.fence_race`."""
 ABILITIES = (
-    LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, NODE_TASKS, REMOTE_NODES, DRILLS,
-    WAITING_VALUES, SERVICE_RELOADS, TRANSIENT_UTILIZATION, CLAIMS, RACE_RULES,
+    "left-running", "fencing-checks", "dampening", "files", "node-numbers", "private-attributes", "errands",
+    "remote-nodes", "drills", "waiting-values", "service-reloads", "transient-utilization", "claims", "race-rules",
 )  # fmt: skip
-"""The capabilities added since release 0.1.
-
-A feature that needs all members is used only after each has listed the capability in its `JoinRequest`.
-"""
+"""The capabilities that every supported release has. Release 1.2 uses a feature only if its peers list it."""
 
 
 class Vote(msgspec.Struct, frozen=True, tag=True):
@@ -136,10 +110,7 @@ class PrivateSet(msgspec.Struct, frozen=True):
 
 
 class PrivateChanged(msgspec.Struct, frozen=True, tag=True):
-    """A message in which the DC distributes updated private node attributes.
-
-    It is sent only to members whose release supports this message.
-    """
+    """A message in which the DC distributes updated private node attributes."""
 
     term: Term
     sets: tuple[PrivateSet, ...]
@@ -148,8 +119,6 @@ class PrivateChanged(msgspec.Struct, frozen=True, tag=True):
 class Dampened(msgspec.Struct, frozen=True, tag=True):
     """A message in which the DC announces a node attribute value that will be written to the CIB after its dampening
     delay.
-
-    It is sent only to members whose release supports this message.
     """
 
     term: Term
@@ -170,7 +139,7 @@ class Offer(msgspec.Struct, frozen=True, tag=True):
     A member that served in exactly that term omits its resource table.
     """
     tells_first: bool = False
-    """Whether this DC replicates the node states to every member before it requests any action."""
+    """Always set, for release 1.2: the DC replicates the node states to every member before it requests any action."""
 
 
 class Refuse(msgspec.Struct, frozen=True, tag=True):
@@ -207,11 +176,11 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     met_quorum: bool = False
     """Whether the controller has been part of a quorate partition since it started."""
     knows: tuple[str, ...] = ()
-    """The controller's capabilities (see `ABILITIES`)."""
+    """`ABILITIES`, for a DC of release 1.2."""
     fencing: FencingHere | None = None
-    """The status of the member's fencer, or None from a release that does not report it."""
+    """The status of the member's fencer."""
     served: Term = NO_TERM
-    """The last term in which the controller accepted action requests, provided that its DC set `Offer.tells_first`."""
+    """The last term in which the controller accepted action requests."""
     private: tuple[PrivateSet, ...] = ()
     """The controller's copy of the private attributes of all nodes."""
     recorded: tuple[Member, ...] = ()
@@ -251,17 +220,17 @@ class CibHere(msgspec.Struct, frozen=True, tag=True):
 
 
 class JoinAck(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: the join request was accepted. The replicas then synchronise the CIB."""
+    """DC to member: the join request was accepted. The replicas then synchronise the CIB.
+
+    The flags are always set. A member of release 1.2 reads them as the DC's capabilities.
+    """
 
     term: Term
     private: tuple[PrivateSet, ...] | None = None
-    """The private attributes of all nodes, or None if the DC does not support them."""
+    """The private attributes of all nodes."""
     remote_nodes: bool = False
-    """Whether the DC supports remote nodes."""
     start_states: bool = False
-    """Whether the DC applies `JoinRequest.start_state`."""
     keeps_attributes: bool = False
-    """Whether the DC keeps the attributes of a node that restarts in place (`crmd.recorded.surviving_attributes`)."""
 
 
 class JoinConfirm(msgspec.Struct, frozen=True, tag=True):
@@ -280,9 +249,9 @@ class DcStatus(msgspec.Struct, frozen=True, tag=True):
     wall: int = 0
     """The DC's Unix time in periodic messages, and otherwise 0."""
     all_know: tuple[str, ...] = ()
-    """The capabilities that all members support."""
+    """`ABILITIES` once every member has answered the join offer, and empty until then."""
     topics: tuple[Topic, ...] = ()
-    """The topic of each entry of `advice`. Empty if the DC runs an older version."""
+    """The topic of each entry of `advice`."""
     commit_mark: CommitMark | None = None
 
 
@@ -334,9 +303,7 @@ class LeaveOrder(msgspec.Struct, frozen=True, tag=True):
     stamp: OrderStamp
     key: str
     leave_running: bool = False
-    """Whether remaining resources may keep running, because all members honour
-    `crmd.recorded.legacy_records`.
-    """
+    """Whether remaining resources may keep running, because all members have joined and will receive the mark."""
 
 
 class OrderDone(msgspec.Struct, frozen=True, tag=True):
@@ -387,7 +354,7 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
     request: ClientRequest
     user: str
     asker: str = ""
-    """A description of the client (`crmd.request_origin`). Older releases leave it empty."""
+    """A description of the client (`crmd.request_origin`)."""
 
 
 class ForwardAnswer(msgspec.Struct, frozen=True, tag=True):
@@ -423,7 +390,7 @@ class RemoteState(msgspec.Struct, frozen=True, tag=True):
     in_flight: tuple[Operation, ...]
     stopping: bool
     knows: tuple[str, ...] = ()
-    """The capabilities that concern a remote node (see `ABILITIES`)."""
+    """The part of `ABILITIES` that a DC of release 1.2 expects from a remote node."""
     start_state: StartState = ""
     """The node's PCMK_node_start_state, until a DC has replied with `StartStateSettled`."""
     action_limit: int | None = None

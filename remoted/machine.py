@@ -15,7 +15,6 @@ from crmd.member.local_executor import LocalExecutor, NodeEffect, TableHere
 from crmd.member.recorder import RESEND_TIMER
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import (
-    SERVICE_RELOADS,
     Leased,
     Order,
     OrderDone,
@@ -339,7 +338,7 @@ class RemoteMachine:
                 unrecorded,
                 in_flight,
                 self._stopping,
-                (SERVICE_RELOADS,),
+                ("service-reloads",),
                 self._start_state,
                 self._action_limit,
             )

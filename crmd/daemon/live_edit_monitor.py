@@ -9,7 +9,6 @@ from crmd.controller import Controller
 from crmd.daemon.cib_persistence import Persistence
 from crmd.events import ClientAsked
 from crmd.messages import UpdateAttribute
-from crmd.peer_messages import PRIVATE_ATTRIBUTES
 from crmd.status_warnings import PENDING_EDITS
 
 EDITS_CLIENT = -5
@@ -25,6 +24,6 @@ async def monitor_live_edits(
         await asyncio.sleep(POLL_S)
         count = await persistence.poll_edits()
         value = str(count) if count else None
-        if value != core.pending_edits.get(node) and PRIVATE_ATTRIBUTES in core.cluster_state().all_know:
+        if value != core.pending_edits.get(node) and core.dc:
             update = UpdateAttribute(0, node, PENDING_EDITS, value, "reboot", private=True)
             post(ClientAsked(EDITS_CLIENT, update, program="crmd"))

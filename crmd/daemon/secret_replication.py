@@ -19,7 +19,6 @@ from crmd.daemon.secret_transport import REPLY_S, SecretTransport
 from crmd.daemon.worker_thread import WorkerThread
 from crmd.events import ClientAsked, Event, ExecutorGone, FromHeartbeat, HeartbeatGone
 from crmd.messages import CleanupResource, ClientReply, ClientRequest, ClusterState, Output
-from crmd.peer_messages import NODE_TASKS
 from crmd.recorded.missing_secrets import SecretFailure, failed_probes, secret_failures
 from crmd.secret_sync import messages
 from crmd.secret_sync.messages import SecretsOutcome, TransferError
@@ -164,7 +163,7 @@ class SecretReplication:
 
     def _has_joined(self) -> bool:
         state = self._now()[0]
-        return bool(state.dc) and (NODE_TASKS in state.all_know or state.idle)
+        return bool(state.dc) and (state.all_joined or state.idle)
 
     def _may_run_resources(self) -> bool:
         """Return False for a starting node that has not yet found the partition with the current secrets."""

@@ -46,7 +46,6 @@ from crmd.dc.transition_backoff import Repetition
 from crmd.dc.transition_log import action_fields, loop_notices, transition_ended
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
-    LEFT_RUNNING,
     CancelOrder,
     ForgetOrder,
     JoinRequest,
@@ -569,7 +568,7 @@ class Execution:
                 self._outbox.note(
                     "notice", "order.leave", f"{node} can now shut down: its managed resources have stopped", node=node
                 )
-                order = LeaveOrder(stamp, key, self._join.all_support(LEFT_RUNNING))
+                order = LeaveOrder(stamp, key, self._join.all_reported)
                 if not self._join.joined(node):
                     self._failed(action, key, f"{node} is not available to run actions", now)
                 elif requests := self.claims.before_shutdown(node):

@@ -14,7 +14,7 @@ from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.messages import Done, UpdateAttribute
 from crmd.outbox import SendToMembers
-from crmd.peer_messages import WAITING_VALUES, Dampened, ForwardAnswer, Term
+from crmd.peer_messages import Dampened, ForwardAnswer, Term
 from crmd.recorded.attribute_delays import stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
@@ -91,6 +91,4 @@ class Dampening:
 
         Every node needs the value, because its resource agents can query the attributes of other nodes.
         """
-        members = self._join.members
-        if able := tuple(each.member.name for each in members if each.request and WAITING_VALUES in each.request.knows):
-            self._outbox.put(SendToMembers(able, news))
+        self._outbox.put(SendToMembers(self._join.reported_members(), news))

@@ -18,7 +18,7 @@ from crmd.claims.ledger import Ledger
 from crmd.dc.join import Join
 from crmd.dc.outbox import ClaimsSaved, ClaimsWritten, DcOutbox, Upkeep
 from crmd.dc.remote.action_routing import Routes
-from crmd.peer_messages import CLAIMS, Order
+from crmd.peer_messages import Order
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.legacy_records import claims_in_mark
 from crmd.recorded.remote_node_states import state_of
@@ -192,8 +192,6 @@ class ClaimUpkeep:
     def _save(self) -> list[Request]:
         document = self._cib.document
         wanted: list[Claim] = [each for each in self._ledger if each.saved]
-        if wanted and not self._join.all_support(CLAIMS):
-            return []  # A released DC would not delete the saved claims after a fencing.
         attempt = (document.version.configuration, storage.save(document, wanted))
         is_repeated, self._last_save = attempt == self._last_save, attempt
         return [] if is_repeated else attempt[1]

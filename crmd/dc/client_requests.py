@@ -86,7 +86,7 @@ class DcClients:
         self._execution = execution
         self.dampening = Dampening(outbox, term, cib, join, execution)
         self.files = FileChanges(outbox, term, cib, join)
-        self.reloads = ServiceReloads(outbox, term, join, execution)
+        self.reloads = ServiceReloads(outbox, term, execution)
         self._queue: list[tuple[str, Forward]] = []
         self._waiting: dict[tuple[str, int], None] = {}
         self._cleanups: dict[str, _Cleanup] = {}

@@ -48,6 +48,7 @@ from crmd.dc.withheld_action_retry import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
+    ABILITIES,
     CibHere,
     DcStatus,
     FetchCib,
@@ -826,7 +827,7 @@ class Coordinator:
             self._outbox.send("", replace(status, commit_mark=self._cib.commit_mark()))
 
     def _status(self, state: State, advice: Notices, wall: int) -> DcStatus:
-        shared = self.join.shared_abilities()
+        shared = ABILITIES if self.join.all_reported else ()
         return DcStatus(self.term, state.value, self.idle(state), tuple(advice), wall, shared, tuple(advice.values()))
 
     def idle(self, state: State) -> bool:

@@ -17,16 +17,14 @@ from stonith.timeline import race_winner
 def race_against(target: str, me: str, membership: KnownMembership, cib: CibView, now: Milliseconds) -> Race | None:
     """Return the fence race with the lost member `target`, or None if that node cannot have quorum too.
 
-    The peer may not know of the starts and stops on this node since its last heartbeat. A peer of an earlier
-    release counts fence devices as resources and does not wait for a rejoin, so this node then does the same.
+    The peer may not know of the starts and stops on this node since its last heartbeat.
     """
     quorum = membership.quorum
     if quorum.basis not in ("two_node", "alone") or quorum.undisputed:
         return None
     deadtime_ms = membership.settings.deadtime_ms
     silent_since = cib.wall - (now - membership.absent_since(target, now) + deadtime_ms + 999) // 1000
-    is_current = membership.peers_share_race_rules
-    devices = {each.id for each in fencing_devices(cib.document) if is_current}
+    devices = {each.id for each in fencing_devices(cib.document)}
     own = _by_resource(cib.history(me), devices)
     steady = [entries for entries in own if not _has_changed(entries, silent_since)]
     on_peer = sum(map(runs, _by_resource(cib.history(target), devices)))
@@ -37,7 +35,7 @@ def race_against(target: str, me: str, membership: KnownMembership, cib: CibView
     fewest = sum(map(runs, steady))
     return Race(
         deadtime_ms,
-        rejoin_ms=membership.rejoin_ms if is_current else 0,
+        rejoin_ms=membership.rejoin_ms,
         runs_more=wins_with(sum(map(runs, own))),
         is_disputed=wins_with(fewest) != wins_with(fewest + len(own) - len(steady)),
         is_late=membership.has_dropped_out,

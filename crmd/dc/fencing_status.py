@@ -23,16 +23,13 @@ class ClusterFencingStatus:
         self.last_seen = last_seen
         self._reported: dict[str, FencingHere] = {}
 
-    def update(self, member: str, fencing: FencingHere | None) -> tuple[str, ...]:
+    def update(self, member: str, fencing: FencingHere) -> tuple[str, ...]:
         """Store a member's report of its fencing operations, and return the nodes that it reports as fenced for the
         first time.
 
-        A node is not returned if it has restarted and rejoined since that fencing. `fencing` is None if the member runs
-        an earlier release, which sends no such report.
+        A node is not returned if it has restarted and rejoined since that fencing.
         """
         before = self._reported.pop(member, NO_FENCING)
-        if fencing is None:
-            return ()
         self._reported[member] = fencing
         return tuple(
             name

@@ -11,7 +11,7 @@ from collections import deque
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox
 from crmd.messages import ChangeFiles, Failed, FilesChanged, NodeFiles
-from crmd.peer_messages import FILES, FilesOrder, Forward, ForwardAnswer, Term
+from crmd.peer_messages import FilesOrder, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from heartbeat.config.key_compatibility import ADVICE, accepts, key_conflicts
@@ -23,10 +23,10 @@ FILES_TIMER = Timer(TimerOwner.DC, "files")
 ANSWER_MS = 60_000
 """How long to wait for a member. It allows for slow resolution of the host names in ha.cf."""
 NOT_ALL = (
-    "changing ha.cf or authkeys online requires all members to have joined and to run a version that supports it",
-    ("upgrade any nodes that run version 0.1.0, or edit the files on each node and perform a rolling restart",),
+    "cannot change ha.cf or authkeys online, because not all members have joined the DC",
+    ("check 'crm status' and try again, or edit the files on each node and perform a rolling restart",),
 )
-"""The error message and advice for a cluster in which some member cannot apply the change."""
+"""The error message and advice for a cluster in which some member cannot receive the change."""
 
 
 class FileChanges:
@@ -52,7 +52,7 @@ class FileChanges:
 
     def _begin(self, now: Milliseconds) -> None:
         while self._queue:
-            if self._join.all_support(FILES):
+            if self._join.all_reported:
                 self._send_to_members(now, trial=True)
                 return
             self._refuse(*NOT_ALL)

@@ -18,7 +18,7 @@ from typing import Never
 from msgspec.structs import replace
 
 from crmd.outbox import Outbox
-from crmd.peer_messages import ABILITIES, NO_TERM, JoinRequest, Offer, Term, result_key
+from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term, result_key
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Member, PeerState
 from ipc.time_units import Milliseconds
@@ -293,16 +293,10 @@ class Join:
         """The join states of all current cluster members, sorted by name."""
         return tuple(self._members.values())
 
-    def all_support(self, ability: str) -> bool:
-        """Return whether every member has reported that it supports a capability."""
-        return ability in self.shared_abilities()
-
-    def shared_abilities(self) -> tuple[str, ...]:
-        """Return the capabilities that every member has reported."""
-        shared: tuple[str, ...] = ABILITIES
-        for known in {entry.request.knows if entry.request else () for entry in self._members.values()}:
-            shared = tuple(ability for ability in shared if ability in known)
-        return shared
+    @property
+    def all_reported(self) -> bool:
+        """Whether every member has answered a join offer of this DC."""
+        return all(entry.request is not None for entry in self._members.values())
 
     def find(self, name: str) -> JoinMember | None:
         """Return a node's join state, or None if the node is not a current cluster member."""

@@ -20,7 +20,7 @@ from crmd.dc.node_admission import Admission
 from crmd.dc.node_quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
 from crmd.dc.remote import bundle_node_mapping
-from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
+from crmd.peer_messages import NO_FENCING, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks, surviving_attributes
 from crmd.recorded.cib_view import CibView, NodeRow
 from crmd.recorded.operation_history import may_run
@@ -112,7 +112,7 @@ class NodeRegister:
 
     def on_join_request(self, request: JoinRequest, sender: str) -> None:
         """Store the fencer status from a member's join request."""
-        self._resets.update(sender, request.fencing)
+        self._resets.update(sender, request.fencing or NO_FENCING)
         self._gate.remove_member(sender)
 
     def on_fencer_status(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
@@ -268,8 +268,7 @@ class NodeRegister:
 
     def record(self, quorum: Quorum, left: dict[str, int], now: Milliseconds) -> None:
         """Write the state of the joined members and of all absent nodes. `left` holds the nodes that left cleanly."""
-        if self._join.all_support(NODE_NUMBERS):
-            self._cib.assign_node_ids(entry.member.name for entry in self._join.members)
+        self._cib.assign_node_ids(entry.member.name for entry in self._join.members)
         entered = [*self._cib.missing_nodes(), *self._cib.numbers.to_keep(self._cib.document)]
         if quorum.config_writes:
             entered += self._cib.missing_marks()

@@ -9,17 +9,15 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from crmd.dc.action_execution import Execution
-from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox
 from crmd.messages import Done, Failed, ReloadResource
-from crmd.peer_messages import SERVICE_RELOADS, ForwardAnswer, OrderDone, Term
+from crmd.peer_messages import ForwardAnswer, OrderDone, Term
 from ipc import exit_codes
 from ipc.time_units import Milliseconds
 from lrmd.action_types import RELOAD_SERVICE
 from lrmd.execution_outcome import printable
 from lrmd.messages import AgentName, OcfExit, Operation, inner_name
 
-NOT_SUPPORTED = "reloading requires all members to have joined and to run a version newer than 0.1.0"
 _TIMEOUT_MAX_MS = 3_600_000
 _AS_STARTED = AgentName("", "", "")
 """A placeholder. The executor uses the agent and parameters with which it started the resource."""
@@ -36,10 +34,9 @@ class _Reload(NamedTuple):
 class ServiceReloads:
     """Tracks the reload in flight, and answers its client."""
 
-    def __init__(self, outbox: DcOutbox, term: Term, join: Join, execution: Execution) -> None:
+    def __init__(self, outbox: DcOutbox, term: Term, execution: Execution) -> None:
         self._outbox = outbox
         self._term = term
-        self._join = join
         self._execution = execution
         self._current: _Reload | None = None
         self._count = 0
@@ -48,7 +45,7 @@ class ServiceReloads:
         """Begin a reload or reject it. It is never queued, so that it cannot run after its client has given up."""
         container = self._execution.routes.container(request.node)
         host = container.host if container else request.node
-        if refusal := self._refusal(request, host, is_idle=is_idle):
+        if refusal := self._refusal(request, is_idle=is_idle):
             self._outbox.send(origin, ForwardAnswer(number, refusal))
             return
         self._count += 1
@@ -59,20 +56,15 @@ class ServiceReloads:
         operation = Operation(resource, _AS_STARTED, RELOAD_SERVICE, 0, request.timeout_ms, {}, transition_key=key)
         self._execution.run_outside_transition(node, operation, now)
 
-    def _refusal(self, request: ReloadResource, host: str, *, is_idle: bool) -> Failed | None:
-        routes = self._execution.routes
+    def _refusal(self, request: ReloadResource, *, is_idle: bool) -> Failed | None:
         if not request.resource or inner_name(request.resource)[1]:
             return Failed(0, exit_codes.USAGE, "expected the ID of a primitive")
         if not 0 < request.timeout_ms <= _TIMEOUT_MAX_MS:
             return Failed(0, exit_codes.USAGE, f"the timeout is {request.timeout_ms} ms, expected 1 ms to 1 hour")
         if not is_idle or self._current is not None or self._execution.busy:
             return Failed(0, exit_codes.TRY_AGAIN, "the cluster is busy with other actions. Try again later")
-        if not self._join.all_support(SERVICE_RELOADS):
-            return Failed(0, exit_codes.UNAVAILABLE, NOT_SUPPORTED)
-        if not routes.accepts_requests(request.node):
+        if not self._execution.routes.accepts_requests(request.node):
             return Failed(0, exit_codes.NO_HOST, f"{request.node} is not online")
-        if self._join.find(host) is None and SERVICE_RELOADS not in routes.capabilities.get(host, ()):
-            return Failed(0, exit_codes.UNAVAILABLE, f"{host} runs a version that cannot reload. Upgrade that node")
         return None
 
     def on_action_reply(self, sender: str, done: OrderDone) -> None:

@@ -15,7 +15,6 @@ from crmd.member.remote_connections import Connections
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     ABILITIES,
-    FILES,
     NO_FENCING,
     NO_TERM,
     CancelOrder,
@@ -35,7 +34,6 @@ from crmd.peer_messages import (
     Term,
 )
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.surviving_attributes import after_restart, has_restarted_in_place
 from crmd.states import RECORDED
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Deaf, Member
@@ -62,7 +60,7 @@ class LetGo(msgspec.Struct, frozen=True, tag=True):
     dc: str
     key: str
     leave_running: bool
-    """Whether all members honour the left-running mark."""
+    """Whether all members have joined, and so receive the left-running mark."""
 
 
 class Follower:
@@ -93,7 +91,6 @@ class Follower:
         self._silence_ms = silence_ms
         self._accepted_dc = AcceptedDc()
         self._dc_incarnation = 0
-        self._dc_tells_first = False
         self._reported_fencing = NO_FENCING
         """The fencer status that was last sent to the DC."""
         self._pending: Offer | None = None
@@ -101,10 +98,6 @@ class Follower:
         self._acknowledged = False
         self.served = NO_TERM
         """The last term in which this node accepted action requests."""
-        self._served_told_first = NO_TERM
-        """The same as `served` if that DC set `Offer.tells_first`, and otherwise `NO_TERM`."""
-        self.takes_files = False
-        """Whether the local cluster stack supports online changes of ha.cf and authkeys."""
         self.fencing = NO_FENCING
         """The current status of the local fencer."""
         self.joined_once = False
@@ -114,14 +107,6 @@ class Follower:
         self.deaf: tuple[Deaf, ...] = ()
         """The one-way connectivity failures that explain why nodes were lost."""
         self.private = PrivateAttributes()
-        self.dc_applies_start_state = False
-        """Whether the most recently joined DC supports start states."""
-        self.dc_keeps_attributes = False
-        """Whether the most recently joined DC keeps the attributes of a node that restarts in place."""
-        self._sent: JoinRequest | None = None
-        """The latest join request, until the join is complete."""
-        self._rescued: dict[Term, dict[str, str]] = {}
-        """The attributes to report to the DC of a term, which would otherwise erase them."""
         self.start_state: StartState = ""
         """The start state to report, until it is settled."""
         self.action_limit: int | None = None
@@ -164,7 +149,7 @@ class Follower:
             self.refuse(sender, offer.term, "a join offer")
         else:
             self._pending, self._acknowledged = offer, False
-            self._dc_incarnation, self._dc_tells_first = offer.incarnation, offer.tells_first
+            self._dc_incarnation = offer.incarnation
         return verdict
 
     def refuse(self, sender: str, term: Term, what: str) -> None:
@@ -187,7 +172,7 @@ class Follower:
         """Accept this node as DC. Return False if a DC from this or a later election round was already accepted."""
         if self._accepted_dc.offered(term) is not OfferVerdict.ACCEPT:
             return False
-        self._dc_incarnation, self._dc_tells_first = self._incarnation, True
+        self._dc_incarnation = self._incarnation
         return True
 
     def forget_dc(self) -> None:
@@ -215,8 +200,7 @@ class Follower:
         offer, self._pending = self._pending, None
         if offer is not None:
             self._node.replaced = False
-            self._sent = self.request(offer.term, table, stopping)
-            self._outbox.send(offer.term.dc, self._sent)
+            self._outbox.send(offer.term.dc, self.request(offer.term, table, stopping))
 
     def wait_for_table(self, term: Term) -> None:
         """Ask lrmd for the state of the local resources, which this node needs to complete its own join as DC."""
@@ -229,30 +213,10 @@ class Follower:
         self._acknowledged = False
         self._accepted_dc.serving = False
 
-    def rescue_attributes(self) -> bool:
-        """Return whether the join must be repeated, because the DC's release would erase attributes that must survive.
-
-        Call this when the local CIB is in sync with the DC's, which still has the attributes. The next join request
-        reports them, and every release stores reported attributes.
-        """
-        sent, self._sent = self._sent, None
-        if (
-            self.dc_keeps_attributes
-            or sent is None
-            or sent.table is None
-            or sent.attributes is not None
-            or sent.stopping
-        ):
-            return False
-        if not has_restarted_in_place(self._cib, self._me, sent.table):
-            return False
-        self._rescued = {self.term: after_restart(self._cib, self._me, sent.table)}
-        return True
-
     def request(self, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
         """Build the join request that reports this node's state to the DC."""
         # Until this node has been recorded, the CIB holds the attributes of its previous incarnation.
-        attributes = self._cib.transient(self._me) if self.recorded else self._rescued.get(term)
+        attributes = tuple(self._cib.transient(self._me).items()) if self.recorded else None
         self._reported_fencing = self.fencing
         if table is not None:
             table = replace(table, resources=(*table.resources, *self._connections.histories.states()))
@@ -263,13 +227,13 @@ class Follower:
             table,
             self._node.recorder.unrecorded(),
             (*self._node.open_orders.in_flight(), *self._connections.in_flight()),
-            None if attributes is None else tuple(attributes.items()),
+            attributes,
             stopping,
             not self.joined_once,
             self.met_quorum and not self._is_held(),
-            tuple(ability for ability in ABILITIES if ability != FILES or self.takes_files),
+            ABILITIES,
             self.fencing,
-            self._served_told_first,
+            self.served,
             self.private.sets,
             self.recorded,
             self.deaf,
@@ -332,7 +296,6 @@ class Follower:
         """Complete the join on the DC's own node: start accepting action requests, without sending a confirmation."""
         self._accepted_dc.serving = True
         self.served = self.term
-        self._served_told_first = self.term if self._dc_tells_first else NO_TERM
         self.joined_once = True
         self.quorum_changed(quorate=quorate)
 

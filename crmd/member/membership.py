@@ -54,8 +54,6 @@ class KnownMembership:
         """The time until which lost nodes are expected back, because the network has just returned."""
         self.has_dropped_out = False
         """Whether this node has lost its view since it last had a peer."""
-        self.peers_share_race_rules = True
-        """Whether all members had the capability `RACE_RULES` when this node last had a peer."""
 
     @property
     def rejoin_ms(self) -> int:

@@ -34,7 +34,7 @@ def after_restart(cib: CibView, node: str, table: ResourceTable | None) -> dict[
         for left in _left_running(cib, node)
         if left.score and (known is None or left.id in known)
     }
-    if table is None or not has_restarted_in_place(cib, node, table):
+    if table is None or not _has_restarted_in_place(cib, node, table):
         return scores
     present = cib.transient(node).items()
     return {
@@ -42,7 +42,7 @@ def after_restart(cib: CibView, node: str, table: ResourceTable | None) -> dict[
     } | scores
 
 
-def has_restarted_in_place(cib: CibView, node: str, table: ResourceTable) -> bool:
+def _has_restarted_in_place(cib: CibView, node: str, table: ResourceTable) -> bool:
     """Return whether a joining node has shut down cleanly without stopping its resources, and has not rebooted since.
 
     Each join deletes `shutdown`, so that attribute proves that no other incarnation has followed. A reboot erases the

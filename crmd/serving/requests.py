@@ -4,8 +4,7 @@ Each request is answered exactly once. If the DC changes, repeatable requests ar
 request is never resent. The previous DC completes it and reports the result, or the client is told that the outcome is
 unknown.
 
-A request that needs a capability of all members waits during an election, because only the new DC knows the
-capabilities.
+A request that other members must answer waits during an election, until the new DC reports that they have joined.
 """
 
 from __future__ import annotations
@@ -23,7 +22,6 @@ from cib.replica_messages import Outcome
 from cib.requests import Request as CibRequest
 from cib.values.attribute_names import DELAY
 from crmd.dc.ha_cf_rollout import NOT_ALL
-from crmd.dc.service_reloads import NOT_SUPPORTED
 from crmd.events import ClientAsked, ToClient, ToExecutor
 from crmd.member.executor_requests import ExecutorRequests
 from crmd.member.membership import KnownMembership
@@ -53,7 +51,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.outbox import Outbox, TellDc
-from crmd.peer_messages import DAMPENING, FENCING_CHECKS, FILES, NODE_TASKS, SERVICE_RELOADS, Forward, ForwardAnswer
+from crmd.peer_messages import Forward, ForwardAnswer
 from crmd.recorded.attribute_delays import set_delay, stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
@@ -94,6 +92,11 @@ class _Open:
     """The DC to which the request was forwarded, or empty if there was no DC."""
 
 
+def _not_all_joined(request: ClientRequest, action: str) -> Failed:
+    text = f"cannot {action}, because not all members have joined the DC; check 'crm status' and try again"
+    return Failed(request.id, exit_codes.UNAVAILABLE, text)
+
+
 class ToolRequests:
     """Tracks the unanswered requests of this node's clients."""
 
@@ -105,24 +108,24 @@ class ToolRequests:
         cib: CibView,
         membership: KnownMembership,
         open_orders: ExecutorRequests,
-        all_know: Callable[[str], bool],
-        has_heard: Callable[[], bool] = lambda: True,
+        all_joined: Callable[[], bool],
+        is_recorded: Callable[[], bool] = lambda: True,
     ) -> None:
         """Create the tracker of local clients' requests.
 
         Request numbers start from `incarnation`, which is different each time the controller starts. A late reply from
         the DC to a request from before a restart therefore cannot match a new request.
 
-        The callback `all_know` returns whether all members support a capability. The callback `has_heard` returns
-        whether the DC has reported the members' capabilities yet.
+        The callback `all_joined` returns whether all members have answered the DC's join offer. The callback
+        `is_recorded` returns whether the DC has finished waiting for them.
         """
         self._outbox = outbox
         self._me = me
         self._cib = cib
         self._membership = membership
         self._open_orders = open_orders
-        self._all_know = all_know
-        self._has_heard = has_heard
+        self._all_joined = all_joined
+        self._is_recorded = is_recorded
         self._open: dict[int, _Open] = {}
         self._deferred: dict[int, ClientAsked] = {}
         """The requests that wait for the end of an election. They have not been sent, so they are not in `_open`."""
@@ -146,7 +149,7 @@ class ToolRequests:
             self._outbox.put(ToClient(event.client, Failed(event.request.id, exit_codes.TIMEOUT, text)))
             return
         number = self.next_number()
-        if self._membership.names and not self._has_joined and self._lacks_support(event.request):
+        if self._membership.names and not self._has_joined and self._lacks_members(event.request):
             self._deferred[number] = event
             self._outbox.timer(WAIT_TIMER.of(number), now + ELECTION_WAIT_MS)
         else:
@@ -154,19 +157,14 @@ class ToolRequests:
 
     @property
     def _has_joined(self) -> bool:
-        """Whether this node has joined a DC and knows which capabilities the members support."""
-        return bool(self._dc) and self._has_heard()
+        """Whether this node has joined a DC that has finished waiting for the other members."""
+        return bool(self._dc) and self._is_recorded()
 
-    def _lacks_support(self, request: ClientRequest) -> bool:
-        """Return whether the request needs a capability that not every member is known to support."""
-        match request:
-            case ReloadResource():
-                return not self._all_know(SERVICE_RELOADS)
-            case ChangeFiles():
-                return not self._all_know(FILES)
-            case CheckFencing():
-                return not self._all_know(FENCING_CHECKS)
-        return isinstance(request, NodeTask) and request.node != self._me and not self._all_know(NODE_TASKS)
+    def _lacks_members(self, request: ClientRequest) -> bool:
+        """Return whether the request needs other members, and not all of them are known to have joined."""
+        is_for_others = isinstance(request, NodeTask) and request.node != self._me
+        needs_members = is_for_others or isinstance(request, ReloadResource | ChangeFiles | CheckFencing)
+        return needs_members and not self._all_joined()
 
     def _route(self, number: int, event: ClientAsked, now: Milliseconds) -> None:
         request, user = self._by_name(event.request), event.user
@@ -176,20 +174,16 @@ class ToolRequests:
                 self._outbox.put(ToolWrite(number, request.requests, user, event.program, request.force))
             case UpdateAttribute():
                 self._update_attribute(number, request, user, event.program)
-            case CheckFencing() if self._lacks_support(request):
-                text = (
-                    "testing the fencing devices requires all members to have joined and to run a version "
-                    "that supports it"
-                )
-                self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
+            case CheckFencing() if self._lacks_members(request):
+                self._close(number, _not_all_joined(request, "test the fencing devices"))
             case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if (
                 not self._may(user, request)
             ):
                 node = request.target if isinstance(request, Fence | ConfirmFenced) else request.node or "all nodes"
                 text = f"permission denied: this request requires write access to the status of {node} in the ACLs"
                 self._close(number, Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text))
-            case ReloadResource() if self._lacks_support(request):
-                self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, NOT_SUPPORTED))
+            case ReloadResource() if self._lacks_members(request):
+                self._close(number, _not_all_joined(request, f"reload {request.resource}"))
             case CleanupResource() | ReloadResource() | Fence() | ConfirmFenced():
                 self._outbox.put(TellDc(Forward(number, request, user, event.asker)))
             case ChangeFiles():
@@ -254,12 +248,8 @@ class ToolRequests:
             self._close(
                 number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is not currently a cluster member")
             )
-        elif self._lacks_support(request):
-            text = (
-                "running a task on another node requires all members to have joined and to run a version "
-                "that supports it"
-            )
-            self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
+        elif self._lacks_members(request):
+            self._close(number, _not_all_joined(request, f"run a task on {request.node}"))
         else:
             self._outbox.send(request.node, Forward(number, request, "", asker))
 
@@ -270,14 +260,14 @@ class ToolRequests:
         """
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
-        if request.node in self._membership.names and not self._lacks_support(request):
+        if request.node in self._membership.names and not self._lacks_members(request):
             self._outbox.send(request.node, Forward(number, request, "", asker))
         else:
             text = f"the membership changed before {request.node} answered"
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
     def advance(self, now: Milliseconds) -> None:
-        """Continue after an election, once the new DC has reported which capabilities the members support.
+        """Continue after an election, once the new DC has finished waiting for the members.
 
         Resend the unanswered commands, inspections and dry runs of file changes. Then route the deferred requests.
         """
@@ -300,7 +290,7 @@ class ToolRequests:
 
         The change requires quorum, so that two partitions cannot end up with different authentication keys.
         """
-        if self._lacks_support(request):
+        if self._lacks_members(request):
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, *NOT_ALL))
         elif not (self._membership.quorum.config_writes or request.force or request.trial):
             text = (
@@ -366,11 +356,11 @@ class ToolRequests:
     def _may_wait(self, request: UpdateAttribute, user: str) -> bool:
         """Return whether a node attribute update may be delayed by dampening.
 
-        The result is False for an increment, and for an update that needs an ACL check.
+        The result is False for an increment, for an update that needs an ACL check, and while there is no DC.
         """
         counts = request.value is not None and (request.value.endswith("++") or "+=" in request.value)
         allowed = may_change_status(self._cib.document, Subject.of(user), request.node or self._me)
-        return request.lifetime == "reboot" and not counts and allowed and self._all_know(DAMPENING)
+        return request.lifetime == "reboot" and not counts and allowed and bool(self._dc)
 
     def _read_metadata(self, number: int, request: ReadMetadata) -> None:
         parts = request.agent.split(":")

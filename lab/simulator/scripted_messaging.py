@@ -183,7 +183,7 @@ class ScriptedMessaging(SimulatedSupervisor):
             quorum,
             peers,
             down,
-            takes_files=self._stage.take_files is not None,
+            takes_files=True,
             lost=lost,
             lost_at=lost_at,
         )

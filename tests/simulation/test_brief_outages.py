@@ -6,7 +6,7 @@ from lab.simulator.scenario import primitive
 from lab.sweep.outage_case import OutageCase
 from lab.sweep.outage_setups import OutageSetup
 from tests.simulation import remote_stage
-from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three, two
+from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three
 
 pytestmark = pytest.mark.simulation
 
@@ -170,19 +170,6 @@ def test_a_stop_that_the_peer_missed_does_not_make_both_nodes_second():
     first, second = first_commands(cluster)
     assert first >= 5
     assert second - first >= 5
-
-
-def test_the_lead_over_an_earlier_release_is_not_spent_on_waiting(monkeypatch):
-    def first_command_ms():
-        cluster = two(stonith=True)
-        cluster.run(5000)
-        began = cluster.now
-        first_commands(cluster)
-        return cluster.fence_log[0][0] - began
-
-    current = first_command_ms()
-    monkeypatch.setattr("crmd.local_member.RACE_RULES", "a capability that no member has")
-    assert current - first_command_ms() >= 400
 
 
 @pytest.mark.parametrize("fencing", [True, False])

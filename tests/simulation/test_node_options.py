@@ -6,9 +6,7 @@ from msgspec.structs import replace
 from cib.property_requests import set_node_attribute
 from cib.requests import Request
 from cib.tree.xml import parse_xml
-from crmd.dc.action_execution import Execution
 from crmd.messages import ApplyCib, UpdateAttribute
-from crmd.peer_messages import JoinAck
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.start_state import permanent_standby
 from lab.simulator.scripted_cluster import Stage
@@ -44,13 +42,7 @@ def join(stage, *names, state=""):
     stage.run(5000)
 
 
-@pytest.mark.parametrize("is_dc_released", [False, True])
-def test_standby_does_not_disturb_a_resource_that_prefers_the_node(is_dc_released, monkeypatch):
-    if is_dc_released:
-        monkeypatch.setattr(Execution, "set_node_options", lambda *_: None)
-        monkeypatch.setattr(
-            "crmd.dc.coordinator.JoinAck", lambda *args, **more: replace(JoinAck(*args, **more), start_states=False)
-        )
+def test_standby_does_not_disturb_a_resource_that_prefers_the_node():
     stage = without_n3()
     join(stage, "n3", state="standby")
     assert (standby(stage, "n3"), stage.where("a"), stage.times("stop a")) == (("on", None), ["n1"], [])

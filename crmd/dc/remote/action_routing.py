@@ -44,8 +44,6 @@ class Routes:
         self._cib = cib
         self._join = join
         self.sessions: dict[str, Session] = {}
-        self.capabilities: dict[str, tuple[str, ...]] = {}
-        """The capabilities that each remote or guest node reported when it last joined."""
         self._containers: dict[str, Container | None] = {}
         """Changes made in this term, which the CIB may not show yet."""
 

@@ -141,7 +141,6 @@ class RemoteJoins:
         self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
         if has_answered:
             self._execution.fencings.reset_backoff(node)
-        self._routes.capabilities[node] = state.knows
         self._execution.set_node_options(node, state)
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined through {member}", node=node)

@@ -30,7 +30,7 @@ class Empty:
 class Tools:
     """The tools of one controller."""
 
-    def __init__(self, incarnation: int, *, all_know: bool = True) -> None:
+    def __init__(self, incarnation: int) -> None:
         self.outbox = Outbox()
         self.membership = KnownMembership()
         self.clients = ToolRequests(
@@ -40,7 +40,7 @@ class Tools:
             CibView(Empty()),
             self.membership,
             ExecutorRequests(self.outbox),
-            lambda _: all_know,
+            lambda: True,
         )
 
     def pass_on(self, client: int, request: Fence | WaitIdle) -> int:
@@ -70,9 +70,10 @@ def test_dc_reply_to_a_previous_controller_is_discarded() -> None:
     assert tools.answered(before, "n2 was fenced") == []
 
 
-@pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, ToClient]), (False, [ToolWrite])])
-def test_change_is_delayed_at_the_dc_only_if_all_members_support_it(all_know: bool, effects: list[type]) -> None:
-    tools = Tools(incarnation=1000, all_know=all_know)
+@pytest.mark.parametrize(("dc", "effects"), [("n2", [TellDc, ToClient]), ("", [ToolWrite])])
+def test_change_is_delayed_only_if_there_is_a_dc(dc: str, effects: list[type]) -> None:
+    tools = Tools(incarnation=1000)
+    tools.clients.new_dc(dc)
     request = UpdateAttribute(1, "", "pingd", "100", "reboot", dampen_ms=5000)
     tools.clients.submit(ClientAsked(7, request, "root", "attrd_updater"), NOW)
     assert [type(effect) for effect in take(tools.outbox)] == effects

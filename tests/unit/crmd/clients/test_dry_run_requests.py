@@ -36,7 +36,7 @@ def test_the_worker_returns_only_what_the_user_may_read():
     assert b"hidden" not in reply.xml
 
 
-def test_the_worker_still_answers_the_query_of_a_released_controller():
+def test_the_worker_still_answers_the_query_of_a_running_controller_of_release_1_2():
     query = msgspec.msgpack.encode({"query": Request("query", "nodes"), "user": "", "document": cib().encode()})
     done = subprocess.run(child_command("crmd.serving.query_worker"), input=query, capture_output=True, check=True)
     assert msgspec.msgpack.decode(done.stdout)["xml"].startswith(b"<nodes")

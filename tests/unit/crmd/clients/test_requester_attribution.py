@@ -1,11 +1,9 @@
 """The fencing history and the DC's log name the user, program and node that made a request."""
 
-import msgspec
 import pytest
 
 from crmd.events import ClientAsked
 from crmd.messages import CleanupResource, ClientRequest, Fence, FenceHistory, FenceRecords
-from crmd.peer_messages import Forward, decode, encode
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import three
 
@@ -42,18 +40,3 @@ def test_dc_logs_the_cleanup_requester() -> None:
     assert cluster.told("cleanup") == [
         f"{cluster.acting_dc()}: cleaning up a on all nodes, requested by crm.7 (anna on {other})"
     ]
-
-
-def test_request_from_a_released_version_names_the_node() -> None:
-    """It says nothing of the asker, and ignores what is said to it."""
-
-    class Released(msgspec.Struct, frozen=True, tag="Forward"):
-        number: int
-        request: dict[str, object]
-        user: str
-
-    request = Fence(1, "n2", "off")
-    old = msgspec.msgpack.encode(Released(5, msgspec.to_builtins(request), ""))
-    assert decode(old) == Forward(5, request, "")
-    new = encode(Forward(5, request, "", "crm.7 (anna on n1)"))
-    assert msgspec.msgpack.decode(new, type=Released).number == 5

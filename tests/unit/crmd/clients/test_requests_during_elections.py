@@ -1,4 +1,4 @@
-"""Requests that need a capability of all members wait for the end of an election."""
+"""Requests that need the other members wait for the end of an election."""
 
 import pytest
 

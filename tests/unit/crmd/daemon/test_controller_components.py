@@ -101,7 +101,7 @@ class Node:
         member.serve_oneself(quorate=True)
         settings = ControllerSettings("n2", 1, "u")
         self.leaving = NodeShutdown(
-            self.outbox, settings, self.membership, self.executor, member, view_of_cib, self.cib, lambda _ability: True
+            self.outbox, settings, self.membership, self.executor, member, view_of_cib, self.cib, lambda: True
         )
 
 

@@ -156,12 +156,11 @@ def test_change_rejected_by_one_member_is_applied_nowhere(cluster: Stage, files:
     assert caught.value.details == ("n2 would use key 7 in authkeys, but that key would be missing on n1, n3",)
 
 
-def test_member_without_support_for_file_changes_is_not_awaited(cluster: Stage) -> None:
-    cluster.take_files = None
-    cluster.kill_controller("n2")
-    cluster.run(3000)
-    cluster.settle()
-    with pytest.raises(ClientError, match="a version that supports"):
+def test_member_that_has_not_joined_is_not_awaited(cluster: Stage) -> None:
+    cluster.kill_controller("n2", restart_ms=None)
+    cluster.install("n1", "n2", "n3")
+    cluster.run(100)
+    with pytest.raises(ClientError, match="not all members have joined"):
         Tool(cluster, "n1").change_files(None)
 
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import pytest
-
 from cib.configuration import node_id
 from cib.property_requests import add_node, remove_node
 from cib.requests import Request
-from crmd import peer_messages
 from crmd.messages import ApplyCib, Done, UpdateAttribute
 from crmd.recorded.node_ids import NodeNumbers
 from lab.simulator.scripted_cluster import Stage
@@ -74,9 +71,3 @@ def test_node_can_be_addressed_by_id() -> None:
     ((_, _, reply),) = cluster.answers
     assert isinstance(reply, Done)
     assert attributes_of(cluster, "n2")["colour"] == "red"
-
-
-def test_ids_are_names_while_a_member_runs_the_first_release(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("crmd.member.dc_follower.ABILITIES", (peer_messages.LEFT_RUNNING,))
-    cluster = running_cluster("n1", "n2", cib=cib(*STACK))
-    assert ids(cluster) == {"n1": "n1", "n2": "n2"}

@@ -5,9 +5,7 @@ import pytest
 from cib.configuration import known_node_id
 from cib.requests import Request
 from cib.typed_views.status_view import transient_attributes
-from crmd.dc import coordinator, node_states
 from crmd.messages import ApplyCib, UpdateAttribute
-from crmd.peer_messages import JoinAck
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 
 KEPT = {"licence": "valid", "fail-count-db#monitor_10000": "1"}
@@ -65,16 +63,6 @@ def test_a_restart_in_maintenance_keeps_them_on_an_active_or_idle_node(host, nod
     stop(cluster, node)
     assert attributes_after_start(cluster, node) == KEPT
     assert (cluster.where("db"), cluster.violations) == ([host], [])
-
-
-@pytest.mark.parametrize("host", ["n1", "n2"])
-def test_a_node_reports_them_to_a_dc_that_would_erase_them(host, monkeypatch):
-    monkeypatch.setattr(coordinator, "JoinAck", lambda *values, keeps_attributes, **more: JoinAck(*values, **more))
-    monkeypatch.setattr(node_states.surviving_attributes, "after_restart", lambda *_: {})
-    cluster = prepared(host)
-    stop(cluster, "n2")
-    assert attributes_after_start(cluster, "n2") == KEPT
-    assert cluster.acting_dc() == "n1"
 
 
 @pytest.mark.parametrize("host", ["n1", "n2"])
