@@ -21,7 +21,7 @@ from crmd.member.membership import KnownMembership
 from crmd.outbox import Outbox
 from crmd.peer_messages import OrderDone
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.legacy_records import LeftResource, to_text
+from crmd.recorded.left_running import LeftResource, to_text
 from heartbeat.messages import Reset, StopReady, StopWaits
 from ipc.time_units import Milliseconds
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from cib.typed_views.claims import LEFT, Claim, ClaimKey, claims, ledger_element
 from crmd.claims import evidence
+from crmd.claims.from_histories import claims_in_histories
 from crmd.claims.identity import ConfiguredObjects, identity_of, with_unknown_parameters
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.legacy_records import claims_in_histories
 from crmd.recorded.remote_node_states import state_of
 from lrmd.action_types import is_probe
 from lrmd.messages import AgentName, AgentTraits, Finished, Operation, OperationStatus, ResourceTable, outer_name
@@ -42,7 +42,7 @@ class Ledger:
         self.changed: dict[ClaimKey, None] = {}
 
     def load(self) -> None:
-        """Read the previous DC's claims from the CIB, or derive them if that DC kept no ledger."""
+        """Read the previous DC's claims from the CIB, or derive them if the CIB has no ledger."""
         document = self._cib.document
         if ledger_element(document) is None:
             for claim in claims_in_histories(document):

@@ -20,7 +20,7 @@ from crmd.dc.outbox import ClaimsSaved, ClaimsWritten, DcOutbox, Upkeep
 from crmd.dc.remote.action_routing import Routes
 from crmd.peer_messages import Order
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.legacy_records import claims_in_mark
+from crmd.recorded.left_running import claims_in_mark
 from crmd.recorded.remote_node_states import state_of
 from lrmd.messages import inner_name
 from pengine.graph import Suspended

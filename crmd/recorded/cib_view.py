@@ -55,7 +55,7 @@ from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
 from crmd.recorded import live_migrations, other_cluster_manager
 from crmd.recorded.inconclusive_probes import is_deferred, leaves_state_unknown
-from crmd.recorded.legacy_records import LeftResource, LeftRunningMark, marks, to_text
+from crmd.recorded.left_running import LeftResource, LeftRunningMark, marks, to_text
 from crmd.recorded.node_ids import NodeNumbers
 from crmd.recorded.operation_history import kept
 from crmd.recorded.property_rules import PropertyRules

@@ -15,7 +15,7 @@ from cib.values.attribute_names import (
     promotion_score_name,
 )
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.legacy_records import LeftResource
+from crmd.recorded.left_running import LeftResource
 from crmd.recorded.other_cluster_manager import saved_attributes
 from lrmd.messages import ResourceTable
 

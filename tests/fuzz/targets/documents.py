@@ -99,12 +99,12 @@ def marks(data, scratch):
     """What daemons note in attributes, which people can write as well; and a step of "What if"."""
     from cib.values import other_manager_attribute
     from console.what_if import injected_events
-    from crmd.recorded import legacy_records
+    from crmd.recorded import left_running
     from crmd.recorded.transition_actions import TransitionKey
     from ipc.tool_error import Failure
 
     said = text(data)
-    for kind in (legacy_records, other_manager_attribute):
+    for kind in (left_running, other_manager_attribute):
         assert kind.from_text(kind.to_text(kind.from_text(said))) == kind.from_text(said)
     TransitionKey.parse(said)
     with suppress(Failure):

@@ -5,7 +5,7 @@ from cib.requests import Request
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.messages import ApplyCib, UpdateAttribute
 from crmd.recorded.graph_filters import without
-from crmd.recorded.legacy_records import (
+from crmd.recorded.left_running import (
     LeftResource,
     LeftRunningMark,
     from_text,
