@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Awaitable, Callable
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from crmd.messages import ClientReply, ClientRequest, Failed, InspectNode, Output, ReadOutput, RunCommand
-from crmd.secret_sync import shell_transfer
+from crmd.messages import ClientReply, ClientRequest, Failed, InspectNode, Output
 from crmd.secret_sync.messages import (
     TOPIC,
     ExchangeSecrets,
@@ -20,9 +18,6 @@ from crmd.secret_sync.messages import (
     encode,
 )
 from crmd.secret_sync.records import Records, SecretRecord
-from heartbeat.client import ask_status
-from heartbeat.messages import why_no_commands
-from ipc.access.secret_files import secrets_directory
 from ipc.files.node_directories import NodeDirectories
 
 if TYPE_CHECKING:
@@ -54,17 +49,24 @@ class SecretTransport:
     async def fetch(self, node: str) -> Records:
         """Return a member's records."""
         self._public_keys.pop(node, None)
-        records = await self._exchange(node, [])
-        if records is not None:
-            return records
-        output = await self._run(node, shell_transfer.read_command(secrets_directory(self._directories)), b"")
-        return shell_transfer.parse_output(output.decode(errors="replace"))
+        return await self.send(node, [])
 
-    async def send(self, node: str, records: list[SecretRecord]) -> None:
-        """Store records on a member, after `fetch` has succeeded for that member."""
-        if not self.replicates(node) or await self._exchange(node, records) is None:
-            for record in records:
-                await self._run(node, *shell_transfer.write_command(secrets_directory(self._directories), record))
+    async def send(self, node: str, records: list[SecretRecord]) -> Records:
+        """Store records on a member, and return the member's records. Sending any requires a successful `fetch`."""
+        envelope = self._cipher.seal(self._cluster_keys, records, self._public_keys.get(node, b""))
+        try:
+            async with asyncio.timeout(REPLY_S):
+                output = await self._ask(InspectNode(0, node, TOPIC, encode(ExchangeSecrets(envelope))))
+        except TimeoutError:
+            raise TransferError(f"no answer within {REPLY_S} s") from None
+        if isinstance(output, Failed):
+            raise TransferError(output.text)
+        reply = decode(output.out) if isinstance(output, Output) else None
+        if not isinstance(reply, MemberSecrets):
+            raise TransferError(reply.reason if isinstance(reply, SecretsFailure) else "unexpected reply")
+        received = self._cipher.open(self._cluster_keys, reply.envelope)
+        self._public_keys[node] = reply.envelope.public_key
+        return {record.key: record for record in received}
 
     async def serve(
         self, request: ExchangeSecrets, merge: Callable[[list[SecretRecord]], Awaitable[Records]]
@@ -85,38 +87,3 @@ class SecretTransport:
         if self._keys is None:
             raise TransferError("authkeys is invalid or unreadable; run 'heartbeat check' on each node")
         return self._keys
-
-    async def _exchange(self, node: str, records: list[SecretRecord]) -> Records | None:
-        """Send records and return the member's records, or None if the member runs an earlier release."""
-        envelope = self._cipher.seal(self._cluster_keys, records, self._public_keys.get(node, b""))
-        reply = decode((await self._output(InspectNode(0, node, TOPIC, encode(ExchangeSecrets(envelope))))).out)
-        if isinstance(reply, SecretsFailure):
-            raise TransferError(reply.reason)
-        if not isinstance(reply, MemberSecrets):
-            return None
-        received = self._cipher.open(self._cluster_keys, reply.envelope)
-        self._public_keys[node] = reply.envelope.public_key
-        return {record.key: record for record in received}
-
-    async def _run(self, node: str, words: tuple[str, ...], given: bytes) -> bytes:
-        if refusal := why_no_commands(await ask_status(self._directories)):
-            raise TransferError(f"the node runs an earlier release, and {refusal}")
-        key = int.from_bytes(os.urandom(7))
-        piece = await self._output(RunCommand(0, node, key, words, given, REPLY_S * 1000))
-        output = piece.out
-        while piece.more:
-            piece = await self._output(ReadOutput(0, node, key, len(output)))
-            output += piece.out
-        if piece.code:
-            raise TransferError(" ".join(piece.err.decode(errors="replace").split()) or f"exit code {piece.code}")
-        return output
-
-    async def _output(self, request: ClientRequest) -> Output:
-        try:
-            async with asyncio.timeout(REPLY_S):
-                reply = await self._ask(request)
-        except TimeoutError:
-            raise TransferError(f"no answer within {REPLY_S} s") from None
-        if not isinstance(reply, Output):
-            raise TransferError(reply.text if isinstance(reply, Failed) else "unexpected reply")
-        return reply

@@ -1,7 +1,6 @@
 """The messages with which secrets are replicated.
 
-They travel inside `InspectNode` and its reply. Earlier releases answer that request harmlessly, so current members can
-replicate secrets in a mixed cluster, even if the DC runs an earlier release.
+They travel inside `InspectNode` and its reply.
 """
 
 from __future__ import annotations
@@ -74,7 +73,7 @@ def encode(message: SecretsMessage) -> bytes:
 
 
 def decode(payload: bytes) -> SecretsMessage | None:
-    """Return the message, or None for other data, such as the reply of an earlier release."""
+    """Return the message, or None for other data."""
     try:
         return _decode(payload)
     except msgspec.MsgspecError:

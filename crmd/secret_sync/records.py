@@ -10,7 +10,7 @@ import msgspec
 from ipc.access.secret_files import BYTES_MAX
 
 UNVERSIONED = 0
-"""The version of a value without a version file, such as a value from an earlier release."""
+"""The version of a value without a version file, such as a value that a release before 1.2 stored."""
 VERSION_PREFIX = "version-"
 TEMPORARY_SUFFIX = ".new"
 _VERSION_MAX = 1 << 63
@@ -89,7 +89,7 @@ def describe_difference(own: Records, other: Records, key: SecretKey) -> str:
 def version_file(record: SecretRecord) -> tuple[str, bytes]:
     """Return the name and content of a record's version file.
 
-    The file is not in the resource's subdirectory, where earlier releases would mistake it for a secret.
+    The file is not in the resource's subdirectory, where it could be mistaken for a secret.
     """
     details = msgspec.json.encode(VersionFile(record.resource, record.name, _digest(record.value)))
     return VERSION_PREFIX + _digest("/".join(record.key).encode())[:32], b"%d\n%s\n" % (record.version, details)
@@ -120,7 +120,7 @@ def _versioned(content: bytes, files: StoredFiles) -> SecretRecord | None:
     value, modified = files.get(f"{details.resource}/{details.name}", (None, 0))
     if value is None or len(value) > BYTES_MAX:
         return SecretRecord(details.resource, details.name, version, None, is_lost=bool(details.digest))
-    if _digest(value) != details.digest:  # An earlier release or an administrator has written the file since.
+    if _digest(value) != details.digest:  # An administrator has written the file since.
         version = max(version + 1, modified)
     return SecretRecord(details.resource, details.name, version, value)
 

@@ -1,7 +1,6 @@
-"""The shell commands that read and write the secrets of a node whose controller cannot replicate them (pure).
+"""The shell commands that read and write the secrets of a node whose cluster software is stopped (pure).
 
-Such a node runs an earlier release, or its cluster software is stopped. Run the commands only over an encrypted
-connection. Values are never part of their arguments.
+Run the commands only over an encrypted connection. Values are never part of their arguments.
 """
 
 from __future__ import annotations

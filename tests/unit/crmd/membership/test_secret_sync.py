@@ -67,7 +67,7 @@ def test_lost_file_is_no_deletion_and_accepts_no_older_value(store, tmp_path):
     assert store.merge([record(6, b"new")])
 
 
-def test_file_written_by_an_earlier_release_is_a_change(store, tmp_path):
+def test_file_written_by_an_administrator_is_a_change(store, tmp_path):
     store.change(KEY, b"old")
     old = store.load()[KEY]
     (tmp_path / "secrets/db/password").write_text("new")
