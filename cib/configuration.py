@@ -86,7 +86,7 @@ class ClusterOptions(msgspec.Struct, frozen=True):
 def active_property_sets(document: Document) -> tuple[str, ...] | None:
     """Return the ids of the property sets whose rules are satisfied, or None if the current DC has not recorded them.
 
-    An earlier DC's record is ignored, because a DC of an older release neither updates nor removes it.
+    An earlier DC's record is ignored, because it may describe rules that have changed since.
     """
     record = document.root.find(f"status/{PROPERTY_RULES}")
     if record is None or record.get("dc-uuid") != document.root.get("dc-uuid"):

@@ -215,8 +215,7 @@ def replace_history(
 def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | None) -> Request:
     """Return a request that records when a resource's shutdown lock began, or clears the lock if `since` is None.
 
-    A CIB modify request cannot remove an attribute, so the lock is cleared by writing an empty value. All releases
-    treat an empty value as "not locked".
+    A CIB modify request cannot remove an attribute, so the lock is cleared by writing an empty value.
     """
     return _set_on_history(node_id, resource, "shutdown-lock", "" if since is None else str(since))
 

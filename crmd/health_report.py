@@ -1,7 +1,7 @@
 """The result of the background health check, as the DC stores it and sends it to clients.
 
 Clients request it with `ReadIncidents` and a reserved time. That request has the required access rule (the ACLs
-must hide nothing from the user), and released nodes answer it harmlessly.
+must hide nothing from the user).
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ class HealthReport(msgspec.Struct, frozen=True):
     is_pending: bool = False
     """Whether a result is expected soon."""
     failover: bytes = b""
-    """The failover readiness of the services, as compressed JSON. A released DC sends none."""
+    """The failover readiness of the services, as compressed JSON."""
     replication: bytes = b""
-    """The replication state of the database instances, as JSON. A released DC sends none."""
+    """The replication state of the database instances, as JSON."""
 
 
 class Problem(msgspec.Struct, frozen=True):

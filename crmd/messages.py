@@ -54,11 +54,7 @@ class ApplyCib(msgspec.Struct, frozen=True, tag=True):
 
 
 class TryWrites(msgspec.Struct, frozen=True, tag=True):
-    """A request for a dry run of CIB writes, with the same checks as ApplyCib. Answered with WritesTried.
-
-    This is a separate request rather than a flag of ApplyCib, because an older controller would ignore the flag and
-    really change the CIB.
-    """
+    """A request for a dry run of CIB writes, with the same checks as ApplyCib. Answered with WritesTried."""
 
     id: int
     writes: tuple[Write, ...]
@@ -157,7 +153,7 @@ class Fence(msgspec.Struct, frozen=True, tag=True):
     action: Literal["off", "on", "reboot"]
     timeout_ms: int = 60_000
     skip_delays: bool = False
-    """Whether to ignore the devices' fencing delays. Older releases still apply them."""
+    """Whether to ignore the devices' fencing delays."""
 
 
 class ConfirmFenced(msgspec.Struct, frozen=True, tag=True):
@@ -620,7 +616,7 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
     state: str = ""
     """The CIB version from which `services` was computed."""
     with_resources: bool = False
-    """Whether `xml` has the whole configuration. Older controllers ignore `AskOutline.with_resources`."""
+    """Whether `xml` has the whole configuration, as `AskOutline.with_resources` requested."""
 
 
 class Output(msgspec.Struct, frozen=True, tag=True):

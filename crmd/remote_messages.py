@@ -191,8 +191,7 @@ class Inspect(msgspec.Struct, frozen=True, tag=True):
     """A request that a remote node run a read-only health inspection (see `crmd.daemon.health_inspection_runner`).
     Answered with Inspected.
 
-    The request uses its own connection. Earlier releases disconnect when they receive this message, which must not
-    break the node's main connection.
+    The request uses its own connection.
     """
 
     topic: str

@@ -1,7 +1,4 @@
-"""Builds the status notices that warn about a risky configuration or explain why the cluster is waiting.
-
-Released tools recognise notices by the phrases "no quorum" and "Fencing is off", so those must stay.
-"""
+"""Builds the status notices that warn about a risky configuration or explain why the cluster is waiting."""
 
 from __future__ import annotations
 

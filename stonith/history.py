@@ -17,7 +17,7 @@ class FencingHistory:
     """This node's copy of the cluster's fencing history, with one record per fencing operation.
 
     A completed record changes only from failed to successful; see `_supersedes`. A deleted record stays deleted, even
-    if a node that rejoins or runs an older version still has it.
+    if a node that rejoins still has it.
     """
 
     def __init__(self, node: str, out: list[FencerEffect]) -> None:

@@ -18,7 +18,7 @@ NO_DEVICE = "no-device"
 TIMED_OUT = "timeout"
 """The cause of a failure if the last device or member that was tried did not answer in time."""
 SKIP_DELAYS = -1
-"""The `delay_ms` of a request that also disables the devices' own delays. Older releases still apply those."""
+"""The `delay_ms` of a request that also disables the devices' own delays."""
 
 
 class FencingState(StrEnum):
@@ -97,7 +97,7 @@ class FenceRecord(msgspec.Struct, frozen=True):
     life: int = 0
     """The target's generation that was fenced, or 0 if unknown."""
     why: str = ""
-    """The cluster's reason for fencing. Empty for a manual request or one from release 0.1."""
+    """The cluster's reason for fencing. Empty for a manual request."""
     cancelled: bool = False
     """Whether the state is `failed` only because the fencing was no longer needed."""
 
@@ -121,7 +121,7 @@ class ShareRecords(msgspec.Struct, frozen=True, tag=True):
 
     records: tuple[FenceRecord, ...]
     cleaned: tuple[str, ...] = ()
-    """The keys of deleted records. Older releases ignore this field and keep the records."""
+    """The keys of deleted records."""
     asks: bool = False
     """Whether the sender has just started and requests the receiver's history."""
     fresh: bool = False

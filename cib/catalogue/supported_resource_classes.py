@@ -21,10 +21,7 @@ def why_not_run(standard: str | None) -> str:
 
 
 def not_run_message(resource: str, why: str) -> str:
-    """Return the message for an unsupported resource.
-
-    The message must contain the words `is not run`, because earlier Pacekeeper releases search for them.
-    """
+    """Return the message for an unsupported resource."""
     return f"{resource} is not run: {why}"
 
 

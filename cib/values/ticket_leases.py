@@ -4,7 +4,7 @@ With every grant and renewal, booth writes the attributes `owner`, `term` and `e
 that the ticket is a lease. Booth also writes it for manual tickets, which never expire, and the value remains after a
 grant by hand. `crm_ticket` therefore repeats the value in `LEASE` if the grant is limited in time.
 
-The copy counts only while both values are equal, because Pacemaker and release 1.0.0 renew only `expires`.
+The copy counts only while both values are equal, because Pacemaker renews only `expires`.
 """
 
 from __future__ import annotations

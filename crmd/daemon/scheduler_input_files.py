@@ -59,7 +59,7 @@ class InputFiles:
         """
         make_directory(self._directory, 0o750)
         if kind not in self._kept:
-            # Sort by time, because earlier releases reused the numbers.
+            # Sort by time, because files of releases before 1.2 can have higher numbers.
             found = self._directory.glob(f"pe-{kind}-*.bz2")
             self._kept[kind] = deque(sorted(found, key=lambda each: (each.stat().st_mtime_ns, len(each.name), each)))
         path, kept = self._directory / f"pe-{kind}-{number}.bz2", self._kept[kind]
@@ -69,6 +69,4 @@ class InputFiles:
         kept.append(path)
         while 0 <= limit < len(kept):
             kept.popleft().unlink(missing_ok=True)
-        # After a downgrade, the earlier release continues from this number.
-        (self._directory / f"pe-{kind}.last").write_text(f"{number + 1}\n", encoding="ascii")
         return path

@@ -9,8 +9,7 @@ the scheduler assigns it nothing, not even probes. It is admitted once the devic
 replied after that. The reply is needed because the device may have reset this incarnation, and a dead node stays in the
 view briefly.
 
-Messages are delivered in order, so a reply to a query proves that the member received all earlier messages. Members of
-every release answer this query.
+Messages are delivered in order, so a reply to a query proves that the member received all earlier messages.
 """
 
 from __future__ import annotations

@@ -85,8 +85,6 @@ class Repetition:
     def reason(self) -> str:
         """A message that describes the actions that the DC keeps repeating in successive transitions, or an empty
         string.
-
-        Do not change the first words of the message. Tools from earlier releases recognise it by them.
         """
         if not self.until:
             return ""

@@ -1,6 +1,6 @@
 """Renders the headlines and steps of incidents as text.
 
-Released tools match the prefixes "NODE lost" and "NODE fenced". No other logic depends on these sentences.
+No logic depends on these sentences.
 """
 
 from __future__ import annotations
@@ -28,10 +28,7 @@ _TEMPLATES: dict[str, str] = {
 
 
 def step_of(at: int, event: Occurrence) -> Step:
-    """Build an entry for an incident's timeline.
-
-    The entry stores the event's display text as well as its code, because earlier releases read only the text.
-    """
+    """Build an entry for an incident's timeline, with the event and its display text."""
     return Step(at, describe(event), event=event)
 
 

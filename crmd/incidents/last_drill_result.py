@@ -58,7 +58,7 @@ class Drilled(Struct, frozen=True):
 
 
 def decode_drill_result(data: bytes) -> Drilled | None:
-    """Decode a drill result. Return None for other data, such as a damaged file or an older release's reply."""
+    """Decode a drill result. Return None for other data, such as a damaged file."""
     try:
         return msgspec.json.decode(data, type=Drilled)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):

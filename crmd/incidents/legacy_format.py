@@ -1,4 +1,4 @@
-"""The fallback parser for incidents from released versions, whose steps have only text.
+"""The fallback parser for incidents that older releases stored, whose steps have only text.
 
 The patterns match what those versions wrote. Do not change them when today's wording changes. Those versions guessed
 the causes of planned incidents, so such steps keep their text and get no code.

@@ -129,7 +129,7 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
 def _without_false_recoveries(incident: Incident) -> Incident:
     """Join two outages of a service if both are due to the same node, and no operation ended the first.
 
-    Released versions record such a recovery when they read a CIB that does not show the node's loss yet.
+    Releases before 1.2 stored such a recovery when they read a CIB that did not show the node's loss yet.
     """
     outages: list[Outage] = []
     doubtful: dict[tuple[str, str], Outage] = {}

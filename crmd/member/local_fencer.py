@@ -57,7 +57,7 @@ class FencingOrigin(msgspec.Struct, frozen=True):
     number: int
     origin: str = ""
     asker: str = ""
-    """A description of the client. Nodes of release 0.1 do not send it."""
+    """A description of the client."""
     why: str = ""
     """The DC's reason for the fencing."""
     for_loss: bool = False

@@ -2,8 +2,7 @@
 
 Clocks and time zones can differ between nodes, so the DC evaluates the rules and records the result in the status
 section. It uses the scheduler's parser, evaluator and time. Status updates need no quorum, so a time window also ends
-in a minority partition. A controller uses its own clock only while there is no record, as after its start or under a DC
-of an older release.
+in a minority partition. A controller uses its own clock only while there is no record, as after its start.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Builds the audit log records for changes and rejected requests.
 
 Successful queries are not logged. Administrators' changes are logged at `notice`. Transient attributes are logged at
-`info`, because agents may set several per second. Released tools parse the phrases "done for", "may not" and "change
-the CIB".
+`info`, because agents may set several per second.
 """
 
 from __future__ import annotations

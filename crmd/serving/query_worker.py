@@ -17,7 +17,7 @@ from ipc.system.process_priority import reset_priority
 
 NICENESS = 10
 DRY_RUN = "--dry-run"
-"""Selects a dry run. Without it the input is a `Query`, which an older controller still sends after an upgrade."""
+"""Selects a dry run. Without it the input is a `Query`. A running controller of 1.2 starts this worker too."""
 
 
 class Query(msgspec.Struct, frozen=True):

@@ -102,13 +102,13 @@ class Service(Struct, frozen=True):
     """The remote nodes whose connections the service is waiting for."""
     is_stop_complete: bool = False
     """Whether a service in the state `off` has finished stopping."""
-    actual: ActualState | None = None
-    """The actual state and nodes. Null in the summary of a large cluster whose DC runs an earlier release."""
+    actual: ActualState = ActualState("unknown")
+    """The actual state and nodes."""
 
     @property
     def is_presumed_up(self) -> bool:
         """Whether the service ran when its history was erased, and only the probes have yet to confirm that."""
-        is_running = self.actual is not None and self.actual.condition in ("running", "degraded")
+        is_running = self.actual.condition in ("running", "degraded")
         return is_running and self.state == "changing" and not (self.is_served or self.is_found_down)
 
     @property

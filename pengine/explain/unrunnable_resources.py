@@ -1,7 +1,4 @@
-"""Notices about resources that should run but cannot.
-
-Each notice begins with the resource id, by which released versions match it to a resource.
-"""
+"""Notices about resources that should run but cannot."""
 
 from __future__ import annotations
 

@@ -3,8 +3,7 @@
 `migrate_to` runs on the source but changes the target, without the target's executor or history knowing. The cluster
 therefore first runs a probe on the target that names both nodes. Until the next operation there, the target's history
 shows that the resource may arrive, even if the source, its history or the DC is lost. See
-`pengine.status.migration_history`. The announcement is an ordinary probe, so nodes of every release execute and record
-it.
+`pengine.status.migration_history`. The announcement is an ordinary probe.
 """
 
 from __future__ import annotations

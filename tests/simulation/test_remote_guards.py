@@ -173,7 +173,7 @@ def test_an_owner_without_quorum_leaves_bundles_to_the_majority():
 
 
 def test_a_bundle_node_that_the_cib_lacks_is_found_through_its_connection(monkeypatch):
-    monkeypatch.setattr("crmd.dc.remote.action_routing.Routes.restore_erased", lambda _: [])  # as on a released DC
+    monkeypatch.setattr("crmd.dc.remote.action_routing.Routes.restore_erased", lambda _: [])
     stage = cluster(location("box", "r1", 100), resources=BUNDLE)
     stage.ask("a", ApplyCib(1, (Request("delete", xpath="/cib/status/node_state[@uname='box-0']"),)))
     stage.run(2)

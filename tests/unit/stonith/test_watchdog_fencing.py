@@ -92,7 +92,7 @@ def test_devices_are_tried_first() -> None:
         ({"hosts": ("n3",)}, "no fence_watchdog device lists it"),
         ({"watchdog_ms": 0}, "no fencing device is configured"),
     ],
-    ids=["not armed, or of an older release", "an earlier life", "two nodes, or no majority", "not named", "off"],
+    ids=["not armed", "an earlier life", "two nodes, or no majority", "not named", "off"],
 )
 def test_node_that_may_still_run_is_not_considered_down(changes: dict, reason: str) -> None:
     made = bench(**changes)

@@ -103,7 +103,7 @@ def test_a_former_dc_discards_its_result() -> None:
     assert (dc.at(70), dc.read()) == ([0], ["live.not-run"])
 
 
-def test_the_answer_of_a_released_dc_means_not_run() -> None:
+def test_an_undecodable_answer_means_not_run() -> None:
     assert len({READ_HEALTH, EXPIRE_HEALTH, LAST_DRILL}) == 3
     assert [each.code for each in findings_in(decode_report(b"x\x9c\xab"))] == ["live.not-run"]
 

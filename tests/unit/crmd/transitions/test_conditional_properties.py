@@ -76,7 +76,7 @@ def test_controller_uses_its_own_clock_and_zone_under_a_dc_that_records_nothing(
     cluster = three()
     set_between(cluster, -1, 30, "no-quorum-policy", "ignore")
     document = cluster.controller("n1").document.copy()
-    document.root.set("dc-uuid", "older-release")
+    document.root.set("dc-uuid", "another-dc")
     view = CibView(SimpleNamespace(document=document), timezone(timedelta(hours=1)))
     view.wall = wall(cluster)
     assert view.options().no_quorum_policy == "stop"

@@ -74,7 +74,7 @@ class Hosts:
         self.cluster.kill_controller(self.cluster.acting_dc())
 
 
-@pytest.fixture(params=["announced", "as a released DC orders it"])
+@pytest.fixture(params=["announced", "unannounced"])
 def hosts(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Hosts:
     if request.param != "announced":
         monkeypatch.setattr(worker, "with_announcements", lambda graph: graph)
