@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from importlib import import_module
@@ -69,6 +68,7 @@ from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
+from ipc.system.waiting import wait_for
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable, FramedSocket, Unreachable
 
 if TYPE_CHECKING:
@@ -87,8 +87,6 @@ The whole CIB and the cluster state come first. Each later change yields a patch
 DEFAULT_TIMEOUT_S = 60.0
 BUSY_S = 10.0
 """How long to retry a connection while the controller's listen queue is full."""
-BUSY_PAUSE_S = 0.02
-"""The delay between connection attempts."""
 CLOSING_ERROR_S = 1.0
 _GRACE_S = 10.0
 """The additional time to wait for a reply after a request's own timeout."""
@@ -385,19 +383,20 @@ def _closes_connection(reply: ClientReply) -> bool:
 
 
 def _open(directories: NodeDirectories) -> BlockingConnection:
-    until = time.monotonic() + BUSY_S
-    while True:
+    def connect() -> BlockingConnection | None:
         try:
-            connection = BlockingConnection(directories.crmd_socket, DEFAULT_TIMEOUT_S)
+            return BlockingConnection(directories.crmd_socket, DEFAULT_TIMEOUT_S)
         except DaemonUnreachable as error:
-            # BlockingIOError means that the controller's listen queue is full.
-            if not isinstance(error.__cause__, BlockingIOError) or time.monotonic() > until:
-                raise NotConnected(str(error)) from error
-            time.sleep(BUSY_PAUSE_S)
-        else:
-            if node := os.environ.get(ASKER_VARIABLE):
-                _send(connection, FromBundle(0, node))
-            return connection
+            if isinstance(error.__cause__, BlockingIOError):
+                return None  # The controller's listen queue is full.
+            raise NotConnected(str(error)) from error
+
+    connection = wait_for(connect, BUSY_S, pause_s=0.02)
+    if connection is None:
+        raise NotConnected(f"the controller was too busy to accept a connection within {BUSY_S:g} s")
+    if node := os.environ.get(ASKER_VARIABLE):
+        _send(connection, FromBundle(0, node))
+    return connection
 
 
 def _send(connection: FramedSocket, request: ClientRequest) -> None:

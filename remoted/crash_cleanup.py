@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import os
 import sys
-import time
 
 from heartbeat import systemd_unit
 from heartbeat.daemon.orphaned_resources import POLL_MS, OrphanedResources
@@ -14,6 +13,7 @@ from heartbeat.lock_file import take_lock
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note, render
+from ipc.system.waiting import FOREVER, wait_for
 from remoted.daemon import LOCK
 from remoted.executor_process import kill_orphaned_executor
 from remoted.lease import NO_LEASE, REVOKED_LEASE
@@ -54,10 +54,14 @@ def _restart_follows() -> bool:
 def _stop_resources(directories: NodeDirectories, file: LeaseFile) -> int:
     kill_orphaned_executor(directories)
     resources = OrphanedResources(directories, _log)
-    while (remains := resources.poll()) == "emptying":
-        time.sleep(POLL_MS / 1000)
-    file.save(NO_LEASE if remains == "empty" else REVOKED_LEASE)
-    return exit_codes.OK if remains == "empty" else exit_codes.ERROR
+
+    def outcome() -> str:
+        remains = resources.poll()
+        return "" if remains == "emptying" else remains
+
+    is_empty = wait_for(outcome, FOREVER, POLL_MS / 1000) == "empty"
+    file.save(NO_LEASE if is_empty else REVOKED_LEASE)
+    return exit_codes.OK if is_empty else exit_codes.ERROR
 
 
 def _log(note: Note) -> None:

@@ -2,7 +2,6 @@
 
 import os
 import re
-import subprocess
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,6 +15,7 @@ from crmd.classic_import.to_cib import ImportRefused, LegacySettings, plan_impor
 from heartbeat.config.cib_import_settings import ForImport, StonithLine
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
+from ipc.system.programs import ProgramError, run_program
 from ipc.text.config_file_errors import has_errors, render
 from lrmd.classes.heartbeat import HeartbeatClass
 from lrmd.classes.stonith import StonithClass
@@ -54,13 +54,11 @@ def read_ha_cf_in_subprocess(config: Path, node: str = "") -> ForImport:
     module of the `heartbeat` package.
     """
     command = [sys.executable, *(["-I"] if sys.flags.isolated else []), "-c", _READ_HA_CF]
-    done = subprocess.run(
-        [*command, str(config / "ha.cf"), node or local_node_name()], capture_output=True, timeout=30, check=False
-    )
-    if done.returncode:
-        told = done.stderr.decode(errors="replace").strip()
-        raise HaCfUnusable(told or f"cannot read {config / 'ha.cf'}")
-    return msgspec.json.decode(done.stdout, type=ForImport)
+    try:
+        done = run_program([*command, config / "ha.cf", node or local_node_name()], timeout_s=30)
+    except ProgramError as error:
+        raise HaCfUnusable("\n".join(error.details) or f"cannot read {config / 'ha.cf'}") from error
+    return msgspec.json.decode(done.raw_output, type=ForImport)
 
 
 def has_lines(config: Path, nodes: tuple[str, ...]) -> bool:

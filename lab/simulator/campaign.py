@@ -8,7 +8,6 @@ An interrupted run continues with the next seed. With --seconds 0 the command on
 import argparse
 import hashlib
 import shutil
-import subprocess
 import sys
 import time
 from collections import Counter
@@ -17,6 +16,7 @@ from pathlib import Path
 
 import msgspec
 
+from ipc.system.programs import run_program
 from lab.simulator.__main__ import run_many
 from lab.simulator.combined import features
 from lab.simulator.coverage import STEPS
@@ -182,7 +182,7 @@ def _commit() -> str:
     if shutil.which("git") is None:
         return ""
     command = ["git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
-    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
+    return run_program(command, cwd=ROOT, check=False).output.strip()
 
 
 if __name__ == "__main__":
