@@ -91,7 +91,7 @@ class Claim(msgspec.Struct, frozen=True):
 
 
 def ledger_element(document: Document) -> Element | None:
-    """Return the `claims` element, or None if it is missing or a DC without a ledger has followed its writer."""
+    """Return the `claims` element, or None if it is missing or the CIB names another DC than its writer."""
     ledger = document.find(LEDGER_PATH)
     return ledger if ledger is not None and ledger.get("dc-uuid") == document.root.get("dc-uuid") else None
 

@@ -13,7 +13,7 @@ from pengine.constants import BUNDLE, CLONE, PRIMITIVE, PROMOTED, STOPPED, UNPRO
 from pengine.explain.availability_types import ActualState, Condition
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
-_PENDING: dict[str | None, Condition] = {
+PENDING: dict[str | None, Condition] = {
     "start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting", "migrate_to": "migrating",
     "migrate_from": "migrating",
 }  # fmt: skip
@@ -50,7 +50,7 @@ def observe(cluster: Cluster, primitive: Resource) -> Observed | None:
     """Return a primitive's state, or None for a stopped orphan and for the connection to a bundle's container."""
     found, parent = primitive.found, primitive.parent
     nodes = found.running_on
-    if found.pending_task in _PENDING and found.pending_node is not None and found.pending_node not in nodes:
+    if found.pending_task in PENDING and found.pending_node is not None and found.pending_node not in nodes:
         nodes = [*nodes, found.pending_node]  # The pending operation has replaced the record of the start.
     if (primitive.removed and not nodes) or (primitive.is_connection and parent is not None and parent.kind == BUNDLE):
         return None
@@ -75,7 +75,7 @@ def _condition(primitive: Resource, nodes: list[Node], *, is_wanted: bool, is_lo
         return "unknown"
     if not nodes:
         return "down" if is_wanted else "stopped"
-    if pending := _PENDING.get(found.pending_task):
+    if pending := PENDING.get(found.pending_task):
         return pending
     if found.failed:
         return "failed"
