@@ -383,17 +383,20 @@ def _closes_connection(reply: ClientReply) -> bool:
 
 
 def _open(directories: NodeDirectories) -> BlockingConnection:
-    def connect() -> BlockingConnection | None:
+    connect = partial(BlockingConnection, directories.crmd_socket, DEFAULT_TIMEOUT_S)
+
+    def unless_busy() -> BlockingConnection | None:
         try:
-            return BlockingConnection(directories.crmd_socket, DEFAULT_TIMEOUT_S)
+            return connect()
         except DaemonUnreachable as error:
             if isinstance(error.__cause__, BlockingIOError):
                 return None  # The controller's listen queue is full.
-            raise NotConnected(str(error)) from error
+            raise
 
-    connection = wait_for(connect, BUSY_S, pause_s=0.02)
-    if connection is None:
-        raise NotConnected(f"the controller was too busy to accept a connection within {BUSY_S:g} s")
+    try:
+        connection = wait_for(unless_busy, BUSY_S, pause_s=0.02) or connect()  # The last attempt reports its error.
+    except DaemonUnreachable as error:
+        raise NotConnected(str(error)) from error
     if node := os.environ.get(ASKER_VARIABLE):
         _send(connection, FromBundle(0, node))
     return connection

@@ -160,6 +160,7 @@ def test_member_that_has_not_joined_is_not_awaited(cluster: Stage) -> None:
     cluster.kill_controller("n2", restart_ms=None)
     cluster.install("n1", "n2", "n3")
     cluster.run(100)
+    cluster.run_until(lambda: bool(cluster.state("n1").dc), 120_000)
     with pytest.raises(ClientError, match="not all members have joined"):
         Tool(cluster, "n1").change_files(None)
 
