@@ -16,15 +16,6 @@ CHECKOUT = Path(__file__).parents[2]
 """The root of the source tree, if this module runs from one."""
 _HEADING_OR_CODE = re.compile(r"^ *(`{3,})(?s:.*?)^ *\1|^(?P<marks>#+) +(?P<title>.+)", re.MULTILINE)
 """Also matches fenced code blocks, so that the shell comments in them are not mistaken for headings."""
-MERGED_PAGES = {
-    "failover-readiness": "health",
-    "haresources": "from-heartbeat",
-    "live-drill": "drill",
-    "log-events": "logging",
-    "permissions": "security",
-    "random-drill": "drill",
-}
-"""Page names of earlier releases, and the pages that now contain their text."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +68,6 @@ def manual_text(words: list[str]) -> str:
         rows = [f"  {name:<22} {next((each.title for each in page_sections(name)), '')}" for name in names]
         return "\n".join([*rows, "", "To read a page, run 'crm help manual PAGE'. To search, run 'crm help TERM'."])
     name = words[0].removesuffix(".md")
-    name = MERGED_PAGES.get(name, name)
     if name not in names:
         hint = did_you_mean(name, names) or ": run 'crm help manual' to list the pages"
         raise Failure(exit_codes.NO_SUCH, f"the manual has no page '{name}'{hint}")

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.help.user_manual import MERGED_PAGES, manual_text
-
 ROOT = Path(__file__).parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 PACKAGES = (
@@ -62,8 +60,3 @@ def test_references_resolve(page: Path) -> None:
     assert [name for name in BARE_FILE.findall(text) if not any(each.endswith(f"/{name}") for each in SOURCES)] == []
     modules = [name for name in MODULE.findall(text) if not name.endswith(OF_A_NODE)]
     assert [name for name in modules if not is_there(name)] == []
-
-
-def test_the_names_of_merged_pages_still_work() -> None:
-    for former, current in MERGED_PAGES.items():
-        assert manual_text([former]) == (ROOT / f"docs/user/{current}.md").read_text()

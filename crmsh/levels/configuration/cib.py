@@ -278,8 +278,9 @@ LEVEL = Level(
         Command("use", use, "use [NAME|live]", "switch to a shadow CIB or the live CIB", maximum=2,
                 arguments=("shadow",), example="use trial"),
         Command("list", list_names, "list", "list the shadow CIBs", maximum=0),
+        # In crmsh, `dt` and `det` abbreviate only this command. Here they would also match `discard-edit`.
         Command("delete", delete, "delete NAME…", "delete shadow CIBs", minimum=1, arguments=("shadow",), repeat=True,
-                example="delete trial"),
+                aliases=("dt", "det"), example="delete trial"),
         Command("reset", reset, "reset [NAME]", "overwrite a shadow CIB with the live CIB", maximum=1,
                 arguments=("shadow",), example="reset trial"),
         Command("commit", commit, "commit [NAME]", "apply a shadow CIB to the cluster", maximum=1,

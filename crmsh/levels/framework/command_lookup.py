@@ -15,8 +15,6 @@ EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?
 """Commands that are available at every level."""
 REPORTS = ("status", "explain", "health")
 """Read-only commands that are available at every level without a command of the same name."""
-_ADDED_LATER = (("configure", "recover"), ("cib", "apply-edit"), ("cib", "discard-edit"))
-"""Commands that would make a released abbreviation ambiguous. Such an abbreviation keeps its meaning."""
 
 
 class FoundCommand(Struct, frozen=True):
@@ -106,12 +104,10 @@ def resolve_name(level: Level, word: str) -> str:
     alias = next((command.name for command in level.commands.values() if word in command.aliases), "")
     if alias:
         return alias
-    released = [name for name in names if (level.name, name) not in _ADDED_LATER]
-    for candidates in (released, names):
-        for fits in (str.startswith, _is_subsequence):
-            found = [known for known in candidates if fits(known, word) and not known.startswith("_")]
-            if len(found) == 1:
-                return found[0]
+    for fits in (str.startswith, _is_subsequence):
+        found = [known for known in names if fits(known, word) and not known.startswith("_")]
+        if len(found) == 1:
+            return found[0]
     return ""
 
 

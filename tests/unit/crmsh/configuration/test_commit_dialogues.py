@@ -280,6 +280,7 @@ def test_a_preview_neither_commits_nor_cancels_a_commit(cib, capsys, options, en
     assert is_committed or re.search("nothing (is committed|was changed)", capsys.readouterr().err)
 
 
-def test_new_commands_do_not_take_over_released_abbreviations():
-    expected = {"configure ro": "redo", "configure rr": "refresh", "configure rec": "recover", "cib a": "archives"}
+def test_abbreviations_of_crmsh_are_accepted():
+    expected = {"configure ref": "refresh", "cib dif": "diff", "cib dt": "delete", "cib det": "delete"}
     assert {line: find(LEVEL, line.split()).command.name for line in expected} == expected
+    assert find(LEVEL, ["configure", "ro"]).keyword == "role"
