@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from crmsh.invocation.tool_runner import reject_cib_file
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.shared_syntax import STATUS_OPTIONS
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
 from manage.common.crm_syntax_errors import did_you_mean
@@ -64,7 +64,7 @@ def report_leftover_constraints(session: ShellSession) -> None:
 def verify(session: ShellSession, arguments: list[str]) -> None:
     """Check the committed configuration."""
     reject_cib_file(arguments, "crm_verify --xml-file")
-    warn_ignored(session, arguments)
+    reject_stray(session, arguments, ignored=("scores",))
     if configure_commit.report_problems(session, copy=edit_configuration.read_copy(session.backend)):
         raise CommandError("the configuration has errors")
 

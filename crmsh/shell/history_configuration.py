@@ -5,7 +5,7 @@ from __future__ import annotations
 from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.json_documents import Diff, Text
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.external_programs import draw
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document, status_text
@@ -35,7 +35,7 @@ def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Show the configuration or status before a transition."""
-    warn_ignored(session, arguments[1:], ("status",))
+    reject_stray(session, arguments[1:], ("status",))
     word, status = arguments[0] if arguments else "", "status" in arguments[1:]
     if not session.json:
         session.out(_texts(session, [word], status)[0])
@@ -50,14 +50,14 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
     """Compare the inputs of two transitions line by line."""
-    warn_ignored(session, arguments[2:], ("status",))
+    reject_stray(session, arguments[2:], ("status",), ignored=("html",))
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
     _print_difference(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
 
 
 def wdiff(session: ShellSession, arguments: list[str]) -> None:
     """Compare the inputs of two transitions word by word."""
-    warn_ignored(session, arguments[2:], ("status",))
+    reject_stray(session, arguments[2:], ("status",))
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
     _print_difference(session, word_differences(old, new))
 
@@ -72,7 +72,7 @@ def graph(session: ShellSession, arguments: list[str]) -> None:
     """Draw the configuration, or the actions, of a transition."""
     kept = history_of(session).find_input(arguments[0] if arguments else "")
     words = [word for word in arguments[1:] if word not in ("dot", "actions")]
-    warn_ignored(session, words[2:])
+    reject_stray(session, words[2:])
     if "actions" in arguments:
         text = SchedulerReplay(kept).graph()
     else:

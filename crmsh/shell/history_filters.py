@@ -12,7 +12,7 @@ from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Names, Value
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
@@ -80,7 +80,7 @@ def limit(session: ShellSession, arguments: list[str]) -> None:
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
     """Reload the cluster history from the selected source."""
-    warn_ignored(session, arguments, ("force",))
+    reject_stray(session, arguments, ("force", "--force"))
     history = history_of(session)
     history.source = open_source(history.source.name)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from msgspec import UNSET, Struct, UnsetType
@@ -10,7 +11,7 @@ from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import wait_until_idle
 from crmsh.levels.framework.json_documents import Names, Text
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document
@@ -126,12 +127,13 @@ def _line(each: PastTransition, several_nodes: bool) -> str:
 
 def transition(session: ShellSession, arguments: list[str]) -> None:
     """Show a transition's planned actions, log, tags or graph."""
-    words = [word for word in arguments if word not in ("nograph", "v", "scores")]
+    ignored = [word for word in arguments if re.fullmatch("actions|utilization|vv+", word)]
+    words = [word for word in arguments if word not in ("nograph", "v", "scores", *ignored)]
     if words and words[0] in ("log", "tags", "showdot"):
-        warn_ignored(session, arguments, (*words[:2], "nograph"))
+        reject_stray(session, arguments, (*words[:2], "nograph"))
         _part(session, words[0], words[1:])
         return
-    warn_ignored(session, words[1:])
+    reject_stray(session, [*words[1:], *ignored], ignored=ignored)
     history = history_of(session)
     kept = history.find_input(words[0] if words else "")
     each = history.transitions([kept])[0]

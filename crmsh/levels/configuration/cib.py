@@ -21,7 +21,7 @@ from crmsh.levels.framework.command_framework import Command, CommandError, Leve
 from crmsh.levels.framework.command_progress import name_interruptions
 from crmsh.levels.framework.dry_run import dry_run_backend_for
 from crmsh.levels.framework.json_documents import Diff, Names
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
@@ -129,7 +129,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
 
 def use(session: ShellSession, arguments: list[str]) -> None:
     """Switch to a shadow CIB or to the live CIB."""
-    warn_ignored(session, arguments[1:], ("withstatus",))
+    reject_stray(session, arguments[1:], ("withstatus",))
     _protect_pending_changes(session)
     name = arguments[0] if arguments else LIVE
     if name != LIVE:

@@ -14,7 +14,7 @@ from crmsh.invocation.cib_selection import file_backend
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.framework.json_documents import Text, Value
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import source
 from crmsh.tools import crm_simulate
 from ipc.text.integer_parsing import is_number
@@ -110,7 +110,7 @@ def origin(session: ShellSession, arguments: list[str]) -> None:
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print the status as XML, or list the changes made to it."""
-    warn_ignored(session, arguments, ("changed",))
+    reject_stray(session, arguments, ("changed",))
     status = _copy(session)
     text = "\n".join(status.changes) if arguments else to_text(status.status)
     session.report(Text(text), text)

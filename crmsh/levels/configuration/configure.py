@@ -9,7 +9,7 @@ from cib.typed_views.claims import SAVED_SET
 from crmd.client import names_server
 from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
-from crmsh.levels.framework.stray_arguments import check_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.resource import LEVEL as RESOURCE
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -167,7 +167,7 @@ def erase(session: ShellSession, arguments: list[str]) -> None:
     """Delete all configuration objects except the nodes. With the argument `nodes`, delete the nodes instead."""
     if arguments and arguments[0] != "nodes":
         raise CommandError("erase: expected no argument or 'nodes'")
-    check_ignored(session, arguments[1:])
+    reject_stray(session, arguments[1:])
     session.copy.erase(nodes=bool(arguments))
 
 

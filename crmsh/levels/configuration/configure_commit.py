@@ -14,7 +14,7 @@ from crmsh.levels.framework.command_progress import name_interruptions, reportin
 from crmsh.levels.framework.confirmations import is_attended
 from crmsh.levels.framework.dry_run import run_dry
 from crmsh.levels.framework.maintenance_prompt import confirm_maintenance_end
-from crmsh.levels.framework.stray_arguments import check_ignored, without_comment
+from crmsh.levels.framework.stray_arguments import reject_stray, without_comment
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError
@@ -102,7 +102,7 @@ def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPol
 
 def commit(session: ShellSession, arguments: list[str]) -> None:
     """Commit all pending configuration changes to the CIB in one atomic write."""
-    check_ignored(session, arguments, _FORCE)
+    reject_stray(session, arguments, _FORCE, ignored=("replace",))
     is_preview = session.backend.is_dry_run and session.backend not in session.dry_runs.values()
     if is_preview and session.has_changes and not session.interactive:
         session.copy.note_refusal()  # The end of the script must not commit the changes either.

@@ -11,7 +11,7 @@ from crmsh.levels.configuration import configure
 from crmsh.levels.configuration.wizards import complete_parameters, find_wizard, wizard_errors
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.framework.json_documents import Text
-from crmsh.levels.framework.stray_arguments import check_ignored, warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import source
 from crmsh.shell.external_programs import edit_file
 from manage.common.option_parser import named_values
@@ -86,7 +86,7 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
     method = arguments[0] if arguments and arguments[0] in ("replace", "update") else ""
     if arguments[1:] == ["replace"] and not method:
         raise CommandError(f"the method must come first: use 'apply replace {arguments[0]}'")
-    check_ignored(session, arguments[2:] if method else arguments[1:])
+    reject_stray(session, arguments[2:] if method else arguments[1:])
     name = _name(session, arguments[1:] if method else arguments)
     with wizard_errors(name):
         for warning in _store().apply(name, session.copy, replace=method == "replace"):
@@ -95,17 +95,17 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
     """List the wizards and the saved configurations."""
-    warn_ignored(session, arguments, ("templates",))
+    reject_stray(session, arguments, ("templates", "configs"))
     found = Templates(list(names()), _store().names())
-    lines = (
-        found.templates if arguments else ["Templates:", *found.templates, "", "Configurations:", *found.configurations]
-    )
+    lines = ["Templates:", *found.templates, "", "Configurations:", *found.configurations]
+    if arguments:
+        lines = found.configurations if arguments == ["configs"] else found.templates
     session.report(found, "\n".join(lines))
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
     """Delete a saved configuration."""
-    check_ignored(session, arguments[1:], ("force",))
+    reject_stray(session, arguments[1:], ("force", "--force"))
     _store().delete(_name(session, arguments))
     if session.template == arguments[0]:
         session.template = ""
@@ -147,8 +147,8 @@ LEVEL = Level(
                 complete=_complete, example="show shop"),
         Command("apply", apply, "apply [update|replace] [CONFIG]", "apply a saved configuration to the cluster",
                 maximum=2, complete=_complete, example="apply shop"),
-        Command("list", list_names, "list [templates]", "list the wizards and saved configurations", maximum=1,
-                arguments=("templates",), example="list"),
+        Command("list", list_names, "list [templates|configs]", "list the wizards and saved configurations", maximum=1,
+                arguments=("templates|configs",), example="list"),
         Command("delete", delete, "delete CONFIG [force]", "delete a saved configuration", minimum=1, maximum=2,
                 complete=_complete, example="delete shop"),
     ),

@@ -14,7 +14,7 @@ from crmsh.levels.configuration.configure_commit import report_problems, write_c
 from crmsh.levels.configuration.generated_configuration import generated_configuration
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.framework.confirmations import can_prompt
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
 from ipc.lazy_import import on_demand
@@ -60,7 +60,7 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     """Print a wizard's purpose, parameters and node preparation steps."""
     name, *words = arguments
     if len(words) == 1 and "=" not in words[0]:  # accept crmsh's `all`; everything is always shown
-        warn_ignored(session, words, ("all",))
+        reject_stray(session, words, ("all",))
         words = []
     with wizard_errors(name):
         wizard, given = find_wizard(name), named_values(words)

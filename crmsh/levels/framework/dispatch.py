@@ -20,7 +20,7 @@ from crmsh.levels.framework.command_framework import (
 )
 from crmsh.levels.framework.command_lookup import EVERYWHERE, REPORTS, expand_keyword, find, find_report, resolve_name
 from crmsh.levels.framework.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
-from crmsh.levels.framework.stray_arguments import check_ignored, warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.root import LEVEL as ROOT
 from ipc.lazy_import import on_demand
 from ipc.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
@@ -37,6 +37,8 @@ else:
     help_pages = on_demand("crmsh.levels.framework.help")
     command_progress = on_demand("crmsh.levels.framework.command_progress")
     internal_errors = on_demand("crmsh.levels.framework.internal_errors")
+
+_QUIT = ("quit", "exit", "bye")
 
 
 def run_line(session: ShellSession, line: str) -> bool:
@@ -268,13 +270,16 @@ def _has(level: Level | None, name: str) -> bool:
 
 
 def _run_builtin(session: ShellSession, name: str, arguments: list[str]) -> None:
-    if name not in ("help", "?"):
-        # Leaving a level commits its pending changes.
-        report = check_ignored if session.has_changes and name != "ls" else warn_ignored
-        report(session, arguments[1:] if name == "cd" else arguments)
+    try:
+        if name not in ("help", "?"):
+            reject_stray(session, arguments[1:] if name == "cd" else arguments)
+    except CommandError as error:
+        if session.interactive or session.atomic or name not in _QUIT:
+            raise
+        session.error(error.text)  # A script must still end here, and not run its remaining lines.
+    if name in _QUIT:
+        raise Quit
     match name:
-        case "quit" | "exit" | "bye":
-            raise Quit
         case "up" | "back" | "end":
             change_level(session, "..")
         case "cd":

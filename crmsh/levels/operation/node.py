@@ -14,7 +14,7 @@ from crmsh.levels.framework.command_framework import Command, CommandError, Leve
 from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.json_documents import Names, Value
 from crmsh.levels.framework.maintenance_prompt import confirm_resuming
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_switchover
 from ipc.lazy_import import on_demand
 from manage.actions.edit_configuration import ActionError, edit, read_copy
@@ -99,7 +99,7 @@ def _described(copy: WorkingCopy, node: Element) -> ConfiguredNode:
 
 def status(session: ShellSession, arguments: list[str]) -> None:
     """Print the CIB's nodes section as XML."""
-    warn_ignored(session, arguments)
+    reject_stray(session, arguments, ignored=arguments[:1])  # crmsh accepts a node name.
     if session.json:
         show(session, [])
         return

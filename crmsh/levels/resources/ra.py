@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from crmsh.levels.configuration.agent_commands import examine_agent, validate_agent
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.framework.json_documents import Names
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from manage.agents.metadata import (
     agent_types,
     describe,
@@ -47,7 +47,7 @@ def list_agents(session: ShellSession, arguments: list[str]) -> None:
     if arguments[0] not in standards():
         raise CommandError(f"there is no class '{arguments[0]}'{did_you_mean(arguments[0], standards())}")
     if arguments[0] != "ocf":  # No other class has providers.
-        warn_ignored(session, arguments[1:])
+        reject_stray(session, arguments[1:])
     names = agent_types(arguments[0], arguments[1] if len(arguments) > 1 else "")
     if arguments[1:] and not names:
         session.warning(f"no agent of the provider '{arguments[1]}' is installed")
@@ -74,7 +74,7 @@ def info(session: ShellSession, arguments: list[str]) -> None:
 
 def providers(session: ShellSession, arguments: list[str]) -> None:
     """List the OCF providers that supply an agent."""
-    warn_ignored(session, arguments[1:], ("ocf",))
+    reject_stray(session, arguments[1:], ("ocf",), ignored=[each for each in standards() if each != "ocf"])
     names = [name for name in providers_of("ocf") if arguments[0] in agent_types("ocf", name)]
     session.report(Names(names), " ".join(names))
 

@@ -12,7 +12,7 @@ from crmd.client import ClientError
 from crmd.messages import Done
 from crmsh.levels.framework.autocommit import FORCE_WORDS, edited
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.framework.stray_arguments import check_ignored, warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from manage.actions.agent_tracing import trace as let_trace
 from manage.actions.agent_tracing import untrace as end_trace
 from manage.actions.cleanup_targets import check_resource, clean_up
@@ -43,7 +43,7 @@ class FailCountAttributes(Struct, frozen=True):
 
 def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None:
     words = [word for word in arguments if word not in FORCE_WORDS]
-    check_ignored(session, words[2:])
+    reject_stray(session, words[2:])
     resource = words[0] if words else ""
     node = words[1] if len(words) > 1 else ""
 
@@ -117,8 +117,8 @@ def trace(session: ShellSession, arguments: list[str]) -> None:
     name, *words = arguments
     directory = next((word for word in words if word.startswith("/")), "")
     interval = next((word for word in words if _is_time(word)), "")
-    operation = next((word for word in words if word not in (directory, interval)), "")
-    check_ignored(session, words, (directory, interval, operation))
+    operation = next((word for word in words if word not in (directory, interval, "force")), "")
+    reject_stray(session, words, (directory, interval, operation), ignored=("force",))
 
     def change(copy: WorkingCopy) -> list[str]:
         return let_trace(copy, name, operation, interval, directory)
@@ -136,7 +136,7 @@ def untrace(session: ShellSession, arguments: list[str]) -> None:
     name, *words = arguments
     interval = next((word for word in words if _is_time(word)), "")
     operation = next((word for word in words if word != interval), "")
-    check_ignored(session, words, (interval, operation))
+    reject_stray(session, words, (interval, operation))
     ended = edited(session, lambda copy: end_trace(copy, name, operation, interval))
     session.info(
         f"no longer traced: {', '.join(ended)}" if ended else f"tracing was not enabled for '{' '.join(arguments)}'"
@@ -148,7 +148,7 @@ def failcount(session: ShellSession, arguments: list[str]) -> None:
     resource, verb = arguments[:2]
     node = arguments[2] if len(arguments) > 2 else ""
     if verb == "show":
-        warn_ignored(session, arguments[3:])
+        reject_stray(session, arguments[3:])
         copy = read_copy(session.backend)
         check_resource(copy, resource)
         if node:
@@ -166,7 +166,7 @@ def failcount(session: ShellSession, arguments: list[str]) -> None:
         if not set_failcount(session.backend, resource, node, arguments[3], arguments[4:]):
             session.info(f"'{resource}' has no fail count on {node}, so nothing was changed")
     elif verb == "delete":
-        check_ignored(session, arguments[3:])
+        reject_stray(session, arguments[3:])
         delete_failcount(session.backend, resource, node)
     else:
         raise CommandError(

@@ -8,7 +8,7 @@ from functools import partial
 from crmsh.levels.framework.autocommit import FORCE_WORDS, edit_and_report
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.command_progress import print_progress, wait_until_idle
-from crmsh.levels.framework.stray_arguments import check_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_switchover
 from manage.actions import move_and_ban
 from manage.actions.edit_configuration import read_copy
@@ -23,9 +23,9 @@ KEEP = "--keep"
 
 
 def _check_repeated(session: ShellSession, copy: WorkingCopy, words: list[str]) -> None:
-    """Report the nodes and lifetimes that a later argument overrides."""
+    """Reject the nodes and lifetimes that a later argument overrides."""
     last = {_is_lifetime(copy, word): word for word in words if word not in FORCE_WORDS}
-    check_ignored(session, words, (*FORCE_WORDS, *last.values()))
+    reject_stray(session, words, (*FORCE_WORDS, *last.values()))
 
 
 def _parse_move_arguments(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:

@@ -8,7 +8,7 @@ from crmsh.levels.framework.autocommit import edit_and_report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_progress import name_interruptions
 from crmsh.levels.framework.json_documents import Value
-from crmsh.levels.framework.stray_arguments import warn_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.postgresql_settings import merged_settings
@@ -28,7 +28,7 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
     def run(session: ShellSession, arguments: list[str]) -> None:
         resource, verb, name = arguments[:3]
         if verb == "show":
-            warn_ignored(session, arguments[3:])
+            reject_stray(session, arguments[3:])
             value = get_parameter(find_resource(read_copy(session.backend), resource), tag, name)
             if value is None:
                 session.info(f"'{name}' is not set directly on '{resource}'")

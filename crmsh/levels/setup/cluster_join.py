@@ -6,7 +6,7 @@ import re
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import require_live_cib
-from crmsh.levels.framework.stray_arguments import check_ignored
+from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.setup.setup_options import (
     COMMON,
     FIREWALLD,
@@ -55,7 +55,7 @@ def add(session: ShellSession, arguments: list[str]) -> None:
     for word in words:
         option, equals, value = word.partition("=")
         if word == _WITHDRAW:
-            check_ignored(session, arguments, (_WITHDRAW,))
+            reject_stray(session, arguments, (_WITHDRAW,))
             count = withdraw(NodeDirectories.from_environment())
             session.info(f"withdrew {count or 'no'} invitation{'' if count == 1 else 's'} issued by this node")
             return

@@ -93,6 +93,7 @@ def test_command_rejects_or_reports_a_stray_argument(cib, path, command):
     for line in lines_of(path, command):
         failed, text = outcome(cib, f"{line} {STRAY}")
         is_reported = STRAY in text or "wrong number of arguments" in text
+        assert "ignoring" not in text or line == "node status", line
         assert is_reported or failed or line.startswith(TAKES_ANY_TEXT), line
         is_reached = is_reached or is_reported or not failed or outcome(cib, line)[1] != text
     assert is_reached or name in NEEDS_A_MACHINE, "every line failed before the command read its arguments"
@@ -104,25 +105,50 @@ def test_navigation_reports_a_stray_argument(cib, capsys, name):
     assert STRAY in capsys.readouterr().err
 
 
-def script(cib, *lines):
+def script(cib, *lines, options=()):
     cib.with_name("script").write_text("\n".join(["configure", "primitive new Dummy", *lines]))
-    return main(["-f", str(cib.with_name("script"))]), '"new"' in cib.read_text()
+    return main([*options, "-f", str(cib.with_name("script"))]), '"new"' in cib.read_text()
 
 
 @pytest.mark.parametrize(
     "line",
-    [f"commit {each}" for each in ("check", "--check", "--dryrun", "--dry-rnu", "?", "help", "confirmed 1", "force -n")]
-    + ["quit --no-commit", "end check"],
+    ["commit now", "commit --check", "commit --dry-rnu", "commit force -n", "quit --no-commit", "end check"],
 )
-def test_request_for_something_else_commits_nothing(cib, capsys, line):
+def test_stray_word_in_a_script_commits_nothing(cib, capsys, line):
     assert script(cib, line) == (1, False)
-    assert "--dry-run" in capsys.readouterr().err
+    assert f"unexpected argument '{line.split()[-1]}'" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("words", "warns"), [("now", True), ("replace", True), ("# check it", False), ("-F", False)])
-def test_script_with_a_harmless_word_still_commits(cib, capsys, words, warns):
+@pytest.mark.parametrize("options", [[], ["--atomic"]])
+def test_script_ends_at_a_quit_with_a_stray_word(cib, options):
+    assert script(cib, "quit 0", "commit", options=options) == (1, False)
+
+
+@pytest.mark.parametrize(("words", "warns"), [("replace", True), ("# check it", False), ("-F", False)])
+def test_script_commits_with_a_comment_or_a_word_of_crmsh(cib, capsys, words, warns):
     assert script(cib, f"commit {words}") == (0, True)
-    assert ("ignoring unexpected" in capsys.readouterr().err) == warns
+    assert ("ignoring" in capsys.readouterr().err) == warns
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "verify scores",
+        "node status alpha",
+        "ra providers Dummy lsb",
+        "resource trace db start force",
+        "history refresh --force",
+        "history diff 1 1 html",
+        "history transition actions vv",
+        "template list configs",
+    ],
+)
+def test_words_of_crmsh_are_accepted(cib, line):
+    assert "unexpected argument" not in outcome(cib, line)[1]
+
+
+def test_template_list_configs_omits_the_wizards(cib):
+    assert run(cib, "template new saved virtual-ip params id=a ip=192.0.2.7", "template list configs").out == "saved\n"
 
 
 def test_prompt_rejects_any_stray_word_of_a_commit(cib):
