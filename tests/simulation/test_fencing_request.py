@@ -35,8 +35,9 @@ class ClientOnC:
 @pytest.fixture
 def stage(monkeypatch):
     stage = cluster()
-    clock = SimpleNamespace(time=lambda: 1_700_000_000, sleep=lambda seconds: stage.run(int(seconds * 1000)))
-    monkeypatch.setattr(fence_node, "time", clock)
+    clock = SimpleNamespace(monotonic=lambda: stage.now / 1000, sleep=lambda seconds: stage.run(int(seconds * 1000)))
+    monkeypatch.setattr(fence_node, "time", SimpleNamespace(time=lambda: 1_700_000_000))
+    monkeypatch.setattr("ipc.system.waiting.time", clock)
     monkeypatch.setattr(fence_node, "_OUTCOME_S", 10)
     return stage
 

@@ -12,7 +12,6 @@ from cib.store import Store
 from crmsh.levels.configuration import configure_commit
 from ipc.files.node_directories import STATE_VARIABLE
 from manage.cib_backend import FileBackend
-from manage.configuration import archived_versions
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -53,7 +52,7 @@ def cluster(tmp_path, monkeypatch):
     monkeypatch.setattr(configure_commit, "find_problems", lambda *_, **__: [])  # The checks need a controller.
     cluster = Cluster(tmp_path)
     clock = SimpleNamespace(sleep=cluster.sleep, monotonic=lambda: cluster.now)
-    monkeypatch.setattr(archived_versions, "time", clock)
+    monkeypatch.setattr("ipc.system.waiting.time", clock)
     cluster.commit(20, journal=False)
     cluster.commit(21, journal=False)
     return cluster
