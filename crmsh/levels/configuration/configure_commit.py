@@ -77,8 +77,9 @@ def report_problems(
     policy = check_policy(session, asks_agents=asks_agents)
     found = find_problems(copy or session.copy, session.backend, policy, since_base=since_base)
     found = [each for each in found if not (stores_secrets and each.code == NOT_STORED)]
-    if session.interactive or (session.atomic and since_base):  # released scripts may commit an ordering loop
-        found = [replace(each, severity="error") if each.code == "constraint.loop" else each for each in found]
+    if session.interactive or since_base:
+        is_strict = session.interactive or session.atomic
+        found = [replace(each, severity="error") if _is_rejected_loop(each, is_strict) else each for each in found]
     if not since_base:
         session.report(Problems(found))
     for report in found:
@@ -87,6 +88,11 @@ def report_problems(
         else:
             session.warning(report.sentence())
     return any(report.severity == "error" for report in found)
+
+
+def _is_rejected_loop(report: Report, is_strict: bool) -> bool:
+    """Colocation loops are rejected only if `is_strict`, because they work in Pacemaker and occur in its scripts."""
+    return report.code == "constraint.loop" and (is_strict or report.element != "rsc_colocation")
 
 
 def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPolicy:

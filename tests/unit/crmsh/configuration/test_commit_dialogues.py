@@ -114,6 +114,18 @@ def test_an_ordering_loop_is_an_error_at_the_prompt(cib):
     assert cib.read_text() == TWO_NODES
 
 
+def test_a_script_commits_an_ordering_loop_only_with_force(cib):
+    assert "not committed" in run(cib, "configure order back site db").err
+    assert cib.read_text() == TWO_NODES
+    assert '"back"' in run(cib, "configure order back site db", force=True).cib
+
+
+def test_a_script_may_commit_a_colocation_loop(cib):
+    ran = run(cib, "configure", NEW, "colocation one inf: new db", "colocation two inf: db new", "commit")
+    assert "colocation loop" in ran.err
+    assert not ran.failed
+
+
 @pytest.fixture
 def checkpoint(cib, monkeypatch):
     old = cib.with_name("old.xml")
@@ -237,7 +249,7 @@ def script(cib, lines, *options):
         ["commit", REJECTED],
         ["up", f"configure {REJECTED}"],
         ["commit", "up", "resource stop db"],
-        ["order back site db"],
+        ["colocation one inf: new db", "colocation two inf: db new"],
     ],
 )
 def test_only_an_atomic_script_commits_nothing_after_a_failure(cib, ending):

@@ -147,7 +147,7 @@ def test_cloning_a_group_removes_constraints_that_it_implies(cib: Path) -> None:
 
 @pytest.mark.parametrize("line", ["order o Mandatory: b a", "order o Mandatory: a c b", "colocation o -inf: a b"])
 def test_constraint_that_cannot_be_retargeted_blocks_the_commit(cib: Path, line: str) -> None:
-    configure(cib, "group g a b", line)
+    assert not run(cib, "configure", "group g a b", line, "commit force").failed
     ran = run(cib, "configure clone cl g")
     assert ran.failed
     assert "o cannot be updated automatically" in ran.err
