@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 import zlib
 from collections.abc import Sequence
 from contextlib import suppress
@@ -15,6 +14,7 @@ from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from ipc import exit_codes
+from ipc.system.waiting import wait_for
 from ipc.transport.safe_decoding import from_json
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import UNSEEN, Finding
@@ -24,7 +24,7 @@ from manage.status.replication_status import ReplicaStatus
 NO_DC = "there is no DC"
 RESTRICTED = "the check results are available only on a cluster member, to users who may read the whole configuration"
 _FAILOVER_BYTES_MAX = 64 << 20
-_WAIT_S, _POLL_S = 20.0, 0.5
+_WAIT_S = 20.0
 
 
 class LiveResults(NamedTuple):
@@ -111,18 +111,21 @@ A_FILE = not_run("the input is a CIB file, not a running cluster")
 
 def read_report(client: Client, wait_s: float = _WAIT_S) -> LiveResults:
     """Fetch the results of the background health check from the DC. Wait up to `wait_s` if the DC has none yet."""
-    deadline = time.monotonic() + wait_s
+    report: HealthReport | None = None
+
+    def has_answer() -> bool:
+        nonlocal report
+        dc = client.state().dc
+        report = decode_report(client.incidents(dc, READ_HEALTH)) if dc else None
+        return report is None or not report.is_pending
+
     try:
-        while dc := client.state().dc:
-            report = decode_report(client.incidents(dc, READ_HEALTH))
-            if not report.is_pending or time.monotonic() > deadline:
-                return LiveResults(
-                    findings_in(report), decode_failover(report.failover), decode_replication(report.replication)
-                )
-            time.sleep(_POLL_S)
+        wait_for(has_answer, wait_s, pause_s=0.5)
     except ClientError as error:
         return LiveResults([not_run(RESTRICTED if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text)])
-    return LiveResults([not_run(NO_DC)])
+    if report is None:
+        return LiveResults([not_run(NO_DC)])
+    return LiveResults(findings_in(report), decode_failover(report.failover), decode_replication(report.replication))
 
 
 def expire_report(client: Client) -> None:
