@@ -104,7 +104,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
 
 
 def _keep_name(place: LocalNode, log: Log) -> None:
-    """Store the node's name, for nodes that were set up by hand or by an earlier release."""
+    """Store the node's name, for nodes that were set up by hand."""
 
     def write() -> None:
         for store in (publish_node_name, store_node_name):

@@ -14,8 +14,6 @@ from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 ANSWER_S_MAX = 20.0
 """The query timeout. It is short because administrators also restart nodes when the cluster is unresponsive."""
-FORCE_VARIABLE = "HEARTBEAT_FORCE"
-"""Setting this variable to 1 is equivalent to `-F`. Earlier versions reject the option but ignore the variable."""
 
 Answer = TypeVar("Answer")
 

@@ -17,7 +17,7 @@ from typing import TextIO, TypeVar
 import msgspec
 
 from heartbeat import arbiter_command, systemd_unit
-from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
+from heartbeat.cluster_queries import QueryFailed, restart_risks
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.reload_diff import describe_reload
 from heartbeat.file_changes import ReloadResult, TakeFiles
@@ -54,6 +54,8 @@ SHARE_OF_NODE = 27 / 28
 PROGRESS_INTERVAL_S = 5.0
 CONFIGURATION = ("ha.cf", "authkeys", "haresources")
 BIND_VARIABLE = "PACEKEEPER_BIND"
+FORCE_VARIABLE = "HEARTBEAT_FORCE"
+"""Setting this variable to 1 is equivalent to `-F`. The tools of release 1.2 set it on other nodes."""
 KEEP_VARIABLE = "PACEKEEPER_KEEP"
 """The variable that lists, separated by spaces, additional environment variables to pass on to agents."""
 KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OCF_ROOT", "NOTIFY_SOCKET")
@@ -655,9 +657,6 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
         if _socket_access_denied(directories):
             _print_error(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
-        if _query_status(directories) is not None:
-            _print_error("heartbeat: the running version does not support reload; run 'heartbeat restart' instead")
-            return FAILED
         _print_error(f"heartbeat is not running on {_node(options)}")
         return NOTHING_TO_RELOAD
     for line in describe_reload(taken):

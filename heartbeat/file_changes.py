@@ -72,20 +72,14 @@ class DropKeys(msgspec.Struct, frozen=True, tag=True):
 
 
 class SetTimes(msgspec.Struct, frozen=True, tag=True):
-    """A request to apply a new keepalive and deadtime immediately.
-
-    Older releases do not support it, so send it only to members whose status includes `NodeSnapshot.times`.
-    """
+    """A request to apply a new keepalive and deadtime immediately."""
 
     keepalive_ms: int
     deadtime_ms: int
 
 
 class MeasureTimes(msgspec.Struct, frozen=True, tag=True):
-    """A request to enable or disable latency measurements.
-
-    Older releases do not support it, so send it only to members whose status includes `NodeSnapshot.times`.
-    """
+    """A request to enable or disable latency measurements."""
 
     on: bool
 
@@ -184,7 +178,7 @@ class LinkNow(msgspec.Struct, frozen=True):
     """The peer addresses in ha.cf. Empty for multicast and broadcast links."""
     narrow: tuple[NarrowPath, ...] = ()
     tcp_port: int = 0
-    """The link's TCP port, or 0 if the node or a relaying node runs an older version."""
+    """The link's TCP port. It is set only in the reply to a trial reload without a change."""
     tcp_blocked: tuple[str, ...] = ()
     """The peers in `heard` that did not accept a new TCP connection."""
 
@@ -268,7 +262,7 @@ class NodeSnapshot(msgspec.Struct, frozen=True):
     nodes: tuple[str, ...]
     """The nodes listed in ha.cf."""
     links: tuple[LinkNow, ...]
-    """The IPv4 links. IPv6 links have their own field because earlier versions cannot parse their addresses."""
+    """The IPv4 links."""
     disk: str = ""
     """The reason why the state directory cannot store more data, or an empty string."""
     refused: tuple[RefusedSender, ...] = ()
@@ -276,20 +270,19 @@ class NodeSnapshot(msgspec.Struct, frozen=True):
     deaths: tuple[Death, ...] = ()
     """The last crash of each child daemon since heartbeat started."""
     ipv6_links: tuple[LinkNow, ...] | None = None
-    """The IPv6 links, or None if the node or a relaying node runs a version without IPv6 support."""
+    """The IPv6 links. Always send a tuple, because release 1.2 takes None to mean that IPv6 is not supported."""
     times: TimesNow | None = None
-    """The timeouts and measurements, or None if the node or a relaying node runs an older version."""
+    """The timeouts and measurements, or None on Corosync."""
     ring: CorosyncSnapshot | None = None
     """The state of Corosync, or None if the node does not use it."""
     watchdog: WatchdogNow | None = None
-    """The watchdog state, or None if the node or a relaying node runs an older version."""
     stalls: tuple[Stall, ...] = ()
     """The stalls since heartbeat started that no later one has exceeded, the longest first."""
     lost_after_ms: int = 0
-    """The length of a stall after which the node is declared lost. 0 for an older version."""
+    """The length of a stall after which the node is declared lost."""
     waiting_links: tuple[WaitingLink, ...] = ()
     arbiter_version: dict[str, str] = {}
-    """The arbiter's name and version, once it has replied. The version is empty for releases up to 1.1.0."""
+    """The arbiter's name and version, once it has replied."""
 
     @property
     def all_links(self) -> tuple[LinkNow, ...]:
@@ -327,31 +320,16 @@ class ReloadResult(msgspec.Struct, frozen=True, tag="FilesTaken"):
     changes: tuple[str, ...] = ()
     """The changes that the reload applies."""
     later: tuple[str, ...] = ()
-    """The changes that require a restart. Each begins with `DIRECTIVE: `, which released versions parse."""
+    """The changes that require a restart. Each begins with `DIRECTIVE: `, which the health check parses."""
     problems: tuple[str, ...] = ()
     keys: Keys | None = None
     now: NodeSnapshot | None = None
     """A snapshot of the node, included only for a trial reload."""
     settings: tuple[Setting, ...] = ()
-    """The cluster-wide settings, included only for a trial reload. Older versions omit them."""
+    """The cluster-wide settings, included only for a trial reload."""
     keys_in_force: Keys | None = None
     """For a trial reload, the keys that the node is using. `keys` describes those in its file."""
     restart_risks: tuple[str, ...] = ()
     """For a trial reload, the reasons why a restart would disconnect the node or break its fencing."""
     severities: tuple[Severity, ...] = ()
-    """The severity of each line in `problems`. Empty from an older version, or if no file check produced the lines."""
-
-    @property
-    def running_keys(self) -> Keys | None:
-        """Return the authentication keys that the node is using, or None if they are unknown.
-
-        Older releases report only the keys in their authkeys file. Those keys are returned only if the node's
-        configuration files have not changed since it loaded them.
-        """
-        return self.keys_in_force or (None if self.changes else self.keys)
-
-
-# Released names
-FilesTaken = ReloadResult
-NodeNow = NodeSnapshot
-RingNow = CorosyncSnapshot
+    """The severity of each line in `problems`. Empty if no file check produced the lines, which are errors then."""

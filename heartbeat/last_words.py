@@ -11,8 +11,8 @@ If the executor has died too, this process starts another one to run the stops. 
 While this process holds its lock, a new daemon starts neither an incarnation nor an executor. The announcements and the
 executor's lock therefore always refer to the crashed incarnation.
 
-Usage: `last_words.py SOCKET_FD`. The file name must not change, because a running daemon of an earlier release starts
-it by path.
+Usage: `last_words.py SOCKET_FD`. The file name must not change, because a daemon that was started before an upgrade
+starts it by path.
 """
 
 import contextlib
@@ -122,7 +122,7 @@ class CrashAnnouncer:
         )
         remains: Remains = "emptying"
         for number, pause_ms in enumerate(pauses_ms()):
-            if number < len(self._plan.emptying):  # the list is empty if a peer runs an older version
+            if number < len(self._plan.emptying):  # the list is empty if the daemon had seen no peer
                 self._send(self._plan.emptying[number])
             remains = self._wait(pause_ms)
             if remains != "emptying":

@@ -416,14 +416,14 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     refused: tuple[RefusedSender, ...] = ()
     """The senders whose packets were recently rejected."""
     commands: Literal["", "on", "off", "unencrypted"] = ""
-    """Whether remote commands can use this node's links. Empty if its version does not support them."""
+    """Whether remote commands can use this node's links."""
     only_ipv4: tuple[str, ...] = ()
-    """The nodes whose software version did not support IPv6 when they were last seen."""
+    """Always empty. It is part of the format of release 1.2."""
     engine: Engine = "heartbeat"
     node_ids: tuple[tuple[str, int], ...] = ()
     """The (name, Corosync ID) pair of each node. Empty with the native stack."""
     deadtime_ms: int = 0
-    """The active deadtime, or 0 if the daemon's version does not report it."""
+    """The active deadtime."""
     is_arbiter_silent: bool = False
     """Whether an arbiter is configured and does not answer."""
     waiting_links: tuple[WaitingLink, ...] = ()
@@ -438,5 +438,5 @@ def why_no_commands(status: Status | None) -> str:
         "on": "",
         "off": "ha.cf has 'remote-commands off'",
         "unencrypted": "the nodes' messages are not encrypted (run 'crm cluster rotate-key' to enable encryption)",
-        "": "the node's heartbeat daemon is too old or does not respond",
+        "": "the node's heartbeat daemon does not respond",
     }[status.commands if status is not None else ""]

@@ -46,9 +46,6 @@ from heartbeat.messages import (
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import (
-    UNDERSTANDS_ECHO,
-    UNDERSTANDS_FRAGMENTS,
-    UNDERSTANDS_LAST_WORDS,
     Denial,
     Denied,
     Echo,
@@ -205,13 +202,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     @property
     def crash_announcements_supported(self) -> bool:
-        """Whether all known peers understand the messages that a helper process sends when this daemon crashes."""
-        return self._detector.all_understand(UNDERSTANDS_LAST_WORDS)
-
-    @property
-    def echo_understood(self) -> bool:
-        """Whether all known peers support the `Echo` packets that measure round-trip time."""
-        return self._detector.all_understand(UNDERSTANDS_ECHO)
+        """Whether this incarnation has seen a peer, which a crash announcement could reach."""
+        return self._detector.has_seen_peer
 
     @property
     def rest_ms(self) -> int:
@@ -353,7 +345,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         effects += self._quorum_state.start_incarnation(me, self._detector, now, has_moved=self._identity.has_moved)
         effects += self._run_session(LifeChanged(me), now)  # closes the previous incarnation's connections
-        self._session = Session(me, self._message_max, self._fragments_understood)
+        self._session = Session(me, self._message_max)
         began = self._membership.begin(self._quorum_state.nodes, self._is_ready, now, was_member=self._was_member)
         return [*effects, *self._membership_effects(began, now)]
 
@@ -656,9 +648,6 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         ]
 
     # messages between controllers
-
-    def _fragments_understood(self) -> bool:
-        return all(heartbeat.understands >= UNDERSTANDS_FRAGMENTS for heartbeat in self._detector.heard.values())
 
     def _run_session(self, event: SessionEvent, now: Milliseconds) -> list[Effect]:
         if self._session is None or self._lifecycle is Lifecycle.BEGINNING:

@@ -16,12 +16,8 @@ NodeStatus = Literal["starting", "active", "leaving"]
 """A node's status: not in a view, in a view, or leaving cleanly after stopping its resources."""
 
 
-UNDERSTANDS_LAST_WORDS = 1
-UNDERSTANDS_IPV6 = 2
-"""The feature level that adds IPv6 and MTU probes."""
-UNDERSTANDS_ECHO = 3
-UNDERSTANDS_ENGINES = 4
-UNDERSTANDS_FRAGMENTS = 5
+FEATURE_LEVEL = 5
+"""The value of `understands`. Release 1.2 withholds crash announcements and other packets from a lower level."""
 
 NO_ARBITER, COUNTS_ON_ARBITER, WITHOUT_ARBITER = 0, 1, 2
 """A node's arbiter mode (`heartbeat.tiebreak`).
@@ -118,10 +114,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     controller: PeerState
     """The state of the sender's controller."""
     understands: int = 0
-    """The sender's feature level: an UNDERSTANDS_* constant, or 0.
-
-    A packet type is sent only if all receivers support it.
-    """
+    """The sender's `FEATURE_LEVEL`."""
     resets_after_ms: int = 0
     """The timeout of the watchdog with which the sender promises to reset itself when isolated, or 0.
 

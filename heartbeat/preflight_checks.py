@@ -20,8 +20,8 @@ from heartbeat.environment_file import unit_options
 from heartbeat.file_changes import WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from heartbeat.messages import STACK_NAMES
-from heartbeat.network.links import LinkError, LinkPlan, group_links, require_device, require_ipv6
-from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
+from heartbeat.network.links import LinkError, require_device, require_ipv6
+from heartbeat.network.name_lookup import BRIEF_WAIT_S, FULL_WAIT_S, Lookups, start_lookups, wait_for_all
 from heartbeat.node_name_checks import leftover_voter_problems, name_problems, sbd_slot_problems
 from heartbeat.status_query import running_status
 from ipc import entry_points, node_options
@@ -64,13 +64,12 @@ def check_files(
     directories: NodeDirectories,
     node: str,
     changed: Mapping[str, bytes] | None = None,
-    only_ipv4: Sequence[str] = (),
     unavailable: LinkSeverity | None = lambda _: "error",
 ) -> CheckedFiles:
     """Validate ha.cf and authkeys, including the network interfaces and host names that ha.cf refers to.
 
-    `changed` maps a file name to new content to check in place of the file. `only_ipv4` lists the nodes whose software
-    version does not support IPv6. If `unavailable` is None, interfaces and host names are not checked.
+    `changed` maps a file name to new content to check in place of the file. If `unavailable` is None, interfaces and
+    host names are not checked.
     """
     path, secrets = directories.config / "ha.cf", directories.config / "authkeys"
     changed = changed or {}
@@ -84,8 +83,6 @@ def check_files(
         problems += _check_links(result, path, lookups, unavailable)
     logs: dict[str, str] = {}
     if result.config is not None:
-        plans = group_links(result.config.links, resolved(lookups))
-        problems += _check_ipv4(plans, [name for name in only_ipv4 if name in result.config.nodes], path)
         problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
         for name, why in _unwritable_logs(result.config, directories.log).items():
             logs[name] = str(directories.log / _OWN_LOGS[name])
@@ -152,16 +149,6 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
     ]
 
 
-def _check_ipv4(plans: Sequence[LinkPlan], needing: Sequence[str], path: Path) -> list[Problem]:
-    """Reject an IPv6-only configuration that would disconnect the IPv4-only nodes in `needing`."""
-    if needing and plans and all(plan.is_ipv6 for plan in plans):
-        names = ", ".join(needing)
-        text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
-        expected = f"ha.cf to keep an IPv4 link until Pacekeeper on {names} is updated"
-        return [Problem("error", path, 0, text, expected=expected)]
-    return []
-
-
 def _unwritable_logs(config: HaConfig, made: Path) -> dict[str, str]:
     """Check the log files named in ha.cf, and return the reason for each directive whose file cannot be written.
 
@@ -221,7 +208,7 @@ def check_all(directories: NodeDirectories, node: str, *, for_start: bool = Fals
     def unavailable(link: Link) -> Severity:
         return "warning" if for_start and (status is None or is_waiting(link, status.waiting_links)) else "error"
 
-    checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else (), unavailable=unavailable)
+    checked = check_files(directories, node, unavailable=unavailable)
     right, lines = _check_in_subprocess(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
     if checked.config is not None and checked.config.engine != "corosync":

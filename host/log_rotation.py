@@ -12,7 +12,6 @@ import msgspec
 
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from heartbeat.file_changes import ReloadResult, TakeFiles
-from heartbeat.status_query import running_status
 from host.joining import remoted_control
 from ipc import exit_codes
 from ipc.access.permission_denied_reply import NotPermitted
@@ -34,19 +33,13 @@ def reopen_logs(directories: NodeDirectories) -> None:
 def _reopen_on_member(directories: NodeDirectories) -> None:
     """Make the local heartbeat daemon reopen its logs.
 
-    This uses a dry run of a configuration reload, which reopens the logs as a side effect. Unlike a dedicated request,
-    it also works with an older daemon that is still running after a package upgrade.
+    This uses a dry run of a configuration reload, which reopens the logs as a side effect.
     """
-    was_running = running_status(directories) is not None
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=ANSWER_S_MAX) as connection:
             connection.send(msgspec.msgpack.encode(TakeFiles(trial=True)))
             answer = msgspec.msgpack.decode(connection.receive(), type=ReloadResult | NotPermitted)
     except DaemonUnreachable:
-        # Version 0.1.0 rejects the request and reports no `commands`. It has no reload: SIGHUP only reopens its logs.
-        status = running_status(directories) if was_running else None
-        if status is not None and not status.commands:
-            os.kill(status.pid, signal.SIGHUP)
         return
     if isinstance(answer, NotPermitted):
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "cannot reopen the log files: run this command as root")

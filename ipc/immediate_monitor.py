@@ -3,7 +3,7 @@
 IMMEDIATE_MONITOR = "immediate-monitor"
 """The name of the resource's meta attribute, and of the history entry's attribute."""
 ENABLED_META = "CRM_meta_immediate_monitor"
-"""The setting in a recurring monitor's request: "true" or "false". Releases before 1.1 omit it."""
+"""The setting in a recurring monitor's request: "true" or "false"."""
 ELAPSED_META = "CRM_meta_since_event"
 """Set only for an immediate run: the milliseconds since the event."""
 

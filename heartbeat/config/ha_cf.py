@@ -115,7 +115,7 @@ class HaConfigResult:
     The node list is empty if a `node` line is invalid.
     """
     dispensable: frozenset[Link] = frozenset()
-    """Links that earlier versions ignored. If they are unusable, the node still starts with its other links."""
+    """Links that do not prevent a start if they are unusable, because a stored ha.cf may contain such lines."""
 
 
 def read_ha_cf(path: Path, local_node: str) -> HaConfigResult:

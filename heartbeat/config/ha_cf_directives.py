@@ -28,7 +28,7 @@ class HaCfDraft(msgspec.Struct):
     nodes: list[tuple[str, int]] = msgspec.field(default_factory=list)
     links: list[tuple[Link, int]] = msgspec.field(default_factory=list)
     dispensable: set[Link] = msgspec.field(default_factory=set)
-    """The links from `ucast6`, `mcast6` and `udp` lines, which earlier versions ignored."""
+    """The links from `ucast6`, `mcast6` and `udp` lines. A stored ha.cf may have unusable ones."""
     ping: list[str] = msgspec.field(default_factory=list)
     stonith: list[StonithLine] = msgspec.field(default_factory=list)
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
@@ -101,7 +101,7 @@ def _bcast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
 
 
 def _udp(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
-    """Parse a `udp` line. Invalid values cause only a warning, because earlier versions ignored the directive."""
+    """Parse a `udp` line. Invalid values cause only a warning, because a stored ha.cf may contain them."""
     try:
         links = [Bcast(values.device(word), _port(draft)) for word in words[1:]]
     except BadValue as error:
@@ -140,7 +140,7 @@ def _ucast(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
 
 
 def _ipv6_link(draft: HaCfDraft, line: int, words: list[str]) -> list[str]:
-    """Parse a `ucast6` or `mcast6` line. Invalid values cause only a warning, because earlier versions ignored them."""
+    """Parse a `ucast6` or `mcast6` line. Invalid values cause only a warning, because a stored ha.cf may have them."""
     name = words[0].lower()
     try:
         link = _ucast6_of(draft, words) if name == "ucast6" else _mcast6_of(words)
@@ -188,7 +188,7 @@ def _ping(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
 
 
 def _ping_group(draft: HaCfDraft, _line: int, words: list[str]) -> list[str]:
-    """Parse a `ping_group` line. Invalid values cause only a warning, because earlier versions ignored it."""
+    """Parse a `ping_group` line. Invalid values cause only a warning, because a stored ha.cf may contain them."""
     warnings: list[str] = []
     for word in words[2:]:
         try:

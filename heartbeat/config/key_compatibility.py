@@ -34,12 +34,11 @@ def key_conflicts(trials: Mapping[str, ReloadResult]) -> dict[str, str]:
     Members never reload at exactly the same time. Each member's new keys must therefore work with the keys that the
     others still use, even if all the new files are identical.
     """
-    running = {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
+    running = {node: keys for node, trial in trials.items() if (keys := trial.keys_in_force) is not None}
     conflicts = {}
     for node, trial in trials.items():
         peers = {name: keys for name, keys in running.items() if name != node}
-        # A member that does not report its running keys is connected, so they are compatible with a peer's.
-        old = running.get(node) or next(iter(peers.values()), None)
+        old = running.get(node)
         if old is not None and trial.keys is not None and (lost := lost_peers(old, trial.keys, peers)):
             conflicts[node] = disconnection(node, lost)
     return conflicts

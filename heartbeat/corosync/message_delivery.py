@@ -6,7 +6,6 @@ message goes through the group in fragments.
 """
 
 from collections import deque
-from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from heartbeat.corosync.events import Multicast
@@ -63,20 +62,17 @@ class GroupDelivery:
     `StreamBroken`, which forces the nodes to agree on a new membership.
     """
 
-    def __init__(
-        self, me: Member, message_max: int, payload_max: int, patience_ms: int, can_fall_back: Callable[[], bool]
-    ) -> None:
+    def __init__(self, me: Member, message_max: int, payload_max: int, patience_ms: int) -> None:
         """Set up the delivery of controller messages for this node.
 
         Peers announce large messages through Corosync and send them over TCP. If such a transfer stalls for
-        `patience_ms`, the TCP connection is considered broken. `can_fall_back` returns whether a stalled transfer may
-        continue through the group instead (`heartbeat.session.fallback`).
+        `patience_ms`, the TCP connection is considered broken.
         """
         self._me = me
         self._message_max = message_max
         self._payload_max = payload_max
         self.patience_ms = patience_ms
-        self._session = Session(me, message_max, can_fall_back)
+        self._session = Session(me, message_max)
         self._links: dict[int, Member] = {}
         self._view: View | None = None
         self._met_at: dict[Member, Milliseconds] = {}

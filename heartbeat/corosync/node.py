@@ -59,7 +59,7 @@ from heartbeat.messages import (
     ViewInstalled,
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
-from heartbeat.packets import UNDERSTANDS_FRAGMENTS, Denial, LastWord
+from heartbeat.packets import FEATURE_LEVEL, Denial, LastWord
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
     CloseLink,
@@ -137,9 +137,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _reset_incarnation_state(self) -> None:
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
-        self._delivery = GroupDelivery(
-            self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms, self._fragments_understood
-        )
+        self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
         self._has_joined = False
         self._denials: dict[Process, Denial] = {}
         self._process: Process | None = None
@@ -484,10 +482,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [Multicast(Silent(silent))] if silent else []
 
     def _screen(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
-        """Decide whether to admit the sender of a status message, and log a new denial.
-
-        Earlier releases are always admitted, because they would not leave the group when denied.
-        """
+        """Decide whether to admit the sender of a status message, and log a new denial."""
         name, before = standing.sender.name, self._denials.pop(sender, None)
         rejection = self._admission.screen(Applicant(standing.sender, standing.origin, standing.sequence), now)
         if rejection is None or rejection.denial is None:
@@ -591,7 +586,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             answers=tuple(peer.sequence if peer.sender in vouched else 0 for peer in asked),
             origin=self._identity.origin,
             denials=self._current_denials(),
-            understands=UNDERSTANDS_FRAGMENTS,
+            understands=FEATURE_LEVEL,
         )
         self._owes_answer = False
         self._promise.sent(self._standing.sequence, now)
@@ -697,9 +692,6 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case Reset(reason):
                 return self._reset(reason)
         return self._supervise(ControllerTold(message), now)
-
-    def _fragments_understood(self) -> bool:
-        return all(peer.understands >= UNDERSTANDS_FRAGMENTS for peer in self._views.peers.values())
 
     def _route_delivery_effects(self, delivery: list[DeliveryEffect]) -> list[CorosyncEffect]:
         effects: list[CorosyncEffect] = []

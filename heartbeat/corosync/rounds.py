@@ -9,8 +9,7 @@ from ipc.time_units import Milliseconds
 IDLE_INTERVALS = 2.1
 """The keepalive intervals between the rounds of an idle node.
 
-The fraction lets a slightly late keepalive of the DC still start the round. With three intervals, released versions
-could declare a node unresponsive that pauses for less than the token timeout.
+The fraction lets a slightly late keepalive of the DC still start the round.
 """
 
 

@@ -36,7 +36,7 @@ from heartbeat.ip_addresses import canonical_address, with_port
 from heartbeat.messages import LinkStatus, Member, Status
 from heartbeat.network.corosync_links import RingLinks
 from heartbeat.network.stack_mismatch_detection import OtherEnginePort
-from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, LastWord, OtherEngine
+from heartbeat.packets import Heartbeat, LastWord, OtherEngine
 from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.supervision.child_processes import CommandOf
 from ipc.log.record import Note
@@ -154,7 +154,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         self._links.keep_streams(self._hears, now)
 
     def _update_crash_announcer(self, now: Milliseconds) -> None:
-        self._crash_announcer.refresh(self._place.name, (), now, understood=True)
+        self._crash_announcer.refresh(self._place.name, (), now, has_peers=True)
 
     def _group_changed(self, event: GroupChanged | RingChanged) -> None:
         if isinstance(event, RingChanged):
@@ -201,7 +201,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         self._met_other_engine(
             beat.sender.name, "heartbeat", (canonical_address(source[0]), source[1]), gives_way=beat.quorate
         )
-        if self._me is None or beat.understands < UNDERSTANDS_ENGINES:
+        if self._me is None:
             return None
         return self._keys.seal(OtherEngine(self._me, beat.sender, "corosync"))
 

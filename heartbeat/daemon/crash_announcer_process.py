@@ -76,18 +76,17 @@ class CrashAnnouncerProcess:
         first, second = DRAIN_ANNOUNCEMENTS, DRAIN_ANNOUNCEMENTS + FINAL_ANNOUNCEMENTS
         self._words = sealed[:first], sealed[first:second], sealed[second:]
 
-    def refresh(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
+    def refresh(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, has_peers: bool) -> None:
         """Keep the crash announcer ready.
 
         This helper process notifies the peers if the daemon dies. Start it if necessary, and give it up-to-date
-        messages to send. Call this periodically. Set `understood` only if all peers support these messages, because
-        older releases would report them as corrupt packets.
+        messages to send. Call this periodically. The messages are withheld until the node `has_peers`.
         """
         if not self._words:
             return
         if self._process is None or self._process.poll() is not None:
             self._start(now)
-        draining, empty, failed = self._words if understood else ((), (), ())
+        draining, empty, failed = self._words if has_peers else ((), (), ())
         plan = CrashAnnouncementPlan(node, tuple(map(link_target, links)), draining, empty, failed, self._priority)
         if self._connection is None or plan == self._told:
             return
@@ -95,7 +94,7 @@ class CrashAnnouncerProcess:
             _send_plan(self._connection, plan)
         except OSError:  # the process has exited or is behind; retry on the next call
             return
-        if understood and (self._told is None or not self._told.emptying):
+        if has_peers and (self._told is None or not self._told.emptying):
             text = "The crash announcer is ready to notify the other nodes if the heartbeat daemon dies"
             self._log.note(Note("info", "last_will.ready", text))
         self._told = plan

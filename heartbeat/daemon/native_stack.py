@@ -40,7 +40,6 @@ from heartbeat.network.periodic_pings import PingRounds
 from heartbeat.network.pings import EVERY_MS_MAX, Pings
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import (
-    UNDERSTANDS_IPV6,
     Denied,
     Echo,
     Heartbeat,
@@ -125,7 +124,6 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
             self._config,
             self._keys.keys,
             links,
-            self._watch.only_ipv4,
             self._reconciler.waiting,
         )
         return prepare_reload(take, running, self._lock)
@@ -212,11 +210,11 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
 
     def _update_crash_announcer(self, now: Milliseconds) -> None:
         self._crash_announcer.refresh(
-            self._place.name, self._watch.links, now, understood=self._node.crash_announcements_supported
+            self._place.name, self._watch.links, now, has_peers=self._node.crash_announcements_supported
         )
 
     def _echo_peers(self) -> tuple[str, ...]:
-        return tuple(peer.name for peer in self._node.hears) if self._node.echo_understood else ()
+        return tuple(peer.name for peer in self._node.hears)
 
     def _send_echo(self, to: str, asked_at_us: int, is_answer: bool) -> None:
         if self._me is not None and (sealed := self._keys.seal(Echo(self._me, to, asked_at_us, is_answer))) is not None:
@@ -281,8 +279,6 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
             if opened.sender.name != self._place.name:
                 self._probes.on_packet(link, packet, size, source[0])
             return
-        if isinstance(packet, Heartbeat):
-            self._watch.knows_ipv6[opened.sender.name] = packet.understands >= UNDERSTANDS_IPV6
         now = boot_clock()
         if not isinstance(packet, LastWord):  # a crash announcement does not show that the peer is alive
             hears_me = self._me in packet.hears if link.directed and isinstance(packet, Heartbeat) else None
@@ -322,7 +318,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
         return links
 
     def _own_status(self, status: Status) -> Status:
-        return msgspec.structs.replace(status, only_ipv4=self._watch.only_ipv4, waiting_links=self._waiting_links())
+        return msgspec.structs.replace(status, waiting_links=self._waiting_links())
 
     def _waiting_links(self) -> tuple[WaitingLink, ...]:
         return (*self._reconciler.waiting, *self._pings.pings.waiting, *self._arbiter.waiting)

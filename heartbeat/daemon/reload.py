@@ -59,8 +59,6 @@ class ActiveConfig:
     config: HaConfig
     keys: AuthKeys
     links: tuple[UdpLink, ...]
-    only_ipv4: tuple[str, ...] = ()
-    """The peers whose software version does not support IPv6."""
     waiting: tuple[WaitingLink, ...] = ()
 
 
@@ -88,7 +86,7 @@ def prepare_reload(take: TakeFiles, running: ActiveConfig, lock: WrappingKeyPair
     except OSError as error:
         return ReloadResult(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
     unavailable = partial(_severity_if_unavailable, running, force=take.force)
-    checked = check_files(running.directories, running.node, changed, running.only_ipv4, unavailable)
+    checked = check_files(running.directories, running.node, changed, unavailable)
     if checked.config is None or checked.keys is None:
         return ReloadResult(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:

@@ -21,7 +21,7 @@ def ask_member_keys(directories: NodeDirectories, running: AuthKeys) -> dict[str
     if read_authkeys(directories.config / "authkeys").keys not in (None, running):
         with suppress(QueryFailed):
             trials = member_trials(directories)
-            return {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
+            return {node: keys for node, trial in trials.items() if (keys := trial.keys_in_force) is not None}
     return {}
 
 

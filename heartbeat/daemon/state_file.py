@@ -105,7 +105,7 @@ def sync_directory(directory: Path) -> None:
 class _Checked(msgspec.Struct, frozen=True):
     """The state file's fields that its checksum covers.
 
-    Only fields known to version 0.1.0 are included, so that this older version can still read the file.
+    Do not add a field, because the checksums of stored files would no longer match.
     """
 
     generation: int

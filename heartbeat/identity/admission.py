@@ -22,7 +22,7 @@ class Applicant:
 
     member: Member
     origin: Origin | None
-    """None in a crash announcement, or if the sender runs a release that does not report its origin."""
+    """None in a crash announcement."""
     sequence: int = 0
     address: str = ""
     has_ended: bool = False
@@ -41,7 +41,7 @@ class Rejection:
     """An explanation for the administrator, or an empty string if the packet is dropped silently."""
     verdict: Verdict = "wait"
     denial: Denial | None = None
-    """The reply to the sender, if it understands one."""
+    """The reply to the sender, or None if its packet has no origin."""
 
 
 @dataclass(slots=True)

@@ -27,8 +27,6 @@ class LinkManager:
         self.links: list[UdpLink] = []
         self.nodes: tuple[str, ...] = ()
         """The nodes listed in ha.cf."""
-        self.knows_ipv6: dict[str, bool] = {}
-        """Whether each peer supports IPv6, according to its latest heartbeat."""
         self.rest_ms = 0
         """The delay after a read, so that the following datagrams are read as one batch."""
         self._resting: dict[UdpLink, asyncio.TimerHandle] = {}
@@ -157,13 +155,6 @@ class LinkManager:
     def heard_lately(self, link: UdpLink, now: Milliseconds) -> tuple[str, ...]:
         """Return the peers from which a packet arrived on the link within deadtime."""
         return link.peers_heard(Milliseconds(now - self.silent_after))
-
-    @property
-    def only_ipv4(self) -> tuple[str, ...]:
-        """The peers that did not support IPv6 when last seen. Empty if no IPv4 link is open."""
-        if all(link.plan.is_ipv6 for link in self.links):
-            return ()
-        return tuple(sorted(name for name, knows in self.knows_ipv6.items() if not knows))
 
     def is_peers_address(self, address: str) -> bool:
         """Return whether any peer's packets came from this address."""

@@ -93,13 +93,8 @@ class LinkProbes:
                 self._put(link, report, to)
 
     def _receivers(self, link: UdpLink, sizes: LinkSizes, now: Milliseconds) -> tuple[str, ...]:
-        """Return the active peers to send MTU probes to.
-
-        Peers that run older releases must not receive probes, because they would report them as corrupt packets.
-        """
-        there = sorted({*self._watch.heard_lately(link, now), *sizes.peers} & link.heard.keys())
-        knowing = tuple(name for name in there if self._watch.knows_ipv6.get(name))
-        return knowing if link.directed or len(knowing) == len(there) else ()
+        """Return the active peers to send MTU probes to."""
+        return tuple(sorted({*self._watch.heard_lately(link, now), *sizes.peers} & link.heard.keys()))
 
     def _put(self, link: UdpLink, packet: SizeProbe | SizeReport, to: tuple[str, ...]) -> None:
         if (data := self._seal(packet)) is not None:

@@ -324,10 +324,7 @@ class QuorumState:
         return self._vote.configured and self._vote.is_silent(now)
 
     def status(self, now: Milliseconds) -> tuple[tuple[str, str], ...]:
-        """Return the line about the arbiter that `heartbeat status` prints.
-
-        Do not reword its prefix "no answer", because tools from earlier releases look for it.
-        """
+        """Return the line about the arbiter that `heartbeat status` prints."""
         if not self._vote.configured:
             return ()
         words = "answers"

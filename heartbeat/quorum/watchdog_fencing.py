@@ -225,8 +225,7 @@ class ResetPromise:
 
         Return True if the promise begins now, False if it ends now, and None if nothing changes. Pass the current
         membership as `view` only if it has a majority. The promise begins only after all members have acknowledged this
-        node's heartbeats. This prevents needless resets when peers run older releases, which never send
-        acknowledgements.
+        node's heartbeats. Without their acknowledgements, the watchdog would reset this node needlessly.
         """
         wanted = self.wanted and self.possible and len(voters) >= VOTERS_MIN
         if self.advertised_ms > 0 if wanted else not self.given:

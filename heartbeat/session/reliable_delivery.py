@@ -6,7 +6,7 @@ travel over the membership's channel (`heartbeat.session.fallback`). A message i
 which it was sent. See docs/design/membership.md.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 
 from heartbeat.messages import Delivered, Member, View
 from heartbeat.session.fallback import STALL_MS, FallbackSender, Reassembly
@@ -85,14 +85,8 @@ class Session:
     Messages are delivered at most once, in order, and only during the cluster membership in which they were sent.
     """
 
-    def __init__(
-        self, me: Member, message_max: int = MESSAGE_BYTES_MAX, can_fall_back: Callable[[], bool] = lambda: False
-    ) -> None:
-        """Create the messaging session of the local member `me`, for messages of up to `message_max` bytes.
-
-        `can_fall_back` returns whether all nodes that would receive a `Fragment` support it.
-        """
-        self._can_fall_back = can_fall_back
+    def __init__(self, me: Member, message_max: int = MESSAGE_BYTES_MAX) -> None:
+        """Create the messaging session of the local member `me`, for messages of up to `message_max` bytes."""
         self._me = me
         self._message_max = message_max
         self._peers: dict[str, _Peer] = {}
@@ -348,11 +342,11 @@ class Session:
             if peer.outbound.is_delivered:
                 peer.fallback.due = None
                 continue
-            if peer.fallback.can_send and self._can_fall_back():
+            if peer.fallback.can_send:
                 effects += peer.fallback.next_burst(peer.unacknowledged())
             if peer.fallback.due is None and self._is_member(peer.member):
                 unwatched.append(peer)
-        if not unwatched or not self._can_fall_back():
+        if not unwatched:
             return
         due = Milliseconds(now + STALL_MS)
         for peer in unwatched:
@@ -370,7 +364,7 @@ class Session:
                 later.append(peer.fallback.due)
                 continue
             peer.fallback.due = None
-            if self._is_member(peer.member) and self._can_fall_back():
+            if self._is_member(peer.member):
                 effects += peer.fallback.probe(peer.unacknowledged())
         self._stall_asked = bool(later)
         if later:

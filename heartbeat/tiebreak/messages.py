@@ -47,4 +47,4 @@ class ArbiterAnswer(msgspec.Struct, frozen=True, tag="answer", array_like=True):
     heard: bool
     """Whether the holder contacted the arbiter recently."""
     version: str = ""
-    """The arbiter's version. Releases up to 1.1.0 send none."""
+    """The arbiter's version."""

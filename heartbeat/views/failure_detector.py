@@ -60,6 +60,11 @@ class Detector:
         """The live peers, each with the generation number of its current run, sorted by name."""
         return self._hears
 
+    @property
+    def has_seen_peer(self) -> bool:
+        """Whether any peer has sent a heartbeat, even if that peer has been lost since."""
+        return bool(self._peers)
+
     def reachable_set(self, name: str) -> frozenset[Member]:
         """Return the nodes whose heartbeats the peer `name` receives, plus that peer itself.
 
@@ -82,13 +87,6 @@ class Detector:
         """Return whether the node is known to have restarted since the run that `member` identifies."""
         peer = self._peers.get(member.name)
         return peer is not None and peer.heartbeat.sender.generation > member.generation
-
-    def all_understand(self, kind: int) -> bool:
-        """Return whether all peers seen so far support the protocol feature `kind`.
-
-        Return False if no peer has been seen.
-        """
-        return bool(self._peers) and all(peer.heartbeat.understands >= kind for peer in self._peers.values())
 
     def is_late(self, name: str, now: Milliseconds) -> bool:
         """Return whether a peer has been silent for longer than warntime."""

@@ -4,7 +4,7 @@ import msgspec
 
 from heartbeat.events import SendDatagram
 from heartbeat.messages import Member, PeerState
-from heartbeat.packets import UNDERSTANDS_FRAGMENTS, Heartbeat, NodeStatus, Origin, ViewId
+from heartbeat.packets import FEATURE_LEVEL, Heartbeat, NodeStatus, Origin, ViewId
 from heartbeat.protocol_timeouts import Timing
 from heartbeat.views import protocol_versions
 from ipc.time_units import Milliseconds
@@ -126,7 +126,7 @@ class Announcer:
             hears=words.hears,
             ready=words.ready,
             controller=words.controller,
-            understands=UNDERSTANDS_FRAGMENTS,
+            understands=FEATURE_LEVEL,
             resets_after_ms=words.resets_after_ms,
             answers=aside.answers,
             arbiter=aside.arbiter,

@@ -13,7 +13,7 @@ from heartbeat.packets import Heartbeat
 from ipc.log.record import Note
 
 OLDEST, NEWEST = 1, 1
-"""The range of supported protocol versions. Release 0.1.0 uses version 1 but does not advertise it."""
+"""The range of supported protocol versions."""
 
 
 def is_understood(heartbeat: Heartbeat) -> bool:

@@ -100,7 +100,7 @@ class _Contents(_Format, frozen=True):
     cib_sha256: str
     files: tuple[_Entry, ...]
     booth: tuple[_InlineEntry, ...] = ()
-    """Earlier releases reject an archive that has booth's files as members, but ignore this field."""
+    """Booth's files. The format stores them here instead of as members of the archive."""
 
 
 def is_booth_file(place: Place, name: str) -> bool:

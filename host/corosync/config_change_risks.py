@@ -30,7 +30,7 @@ class RunningCluster(Struct, frozen=True):
     node_ids: Mapping[str, int]
     """The node list that Corosync is using, including offline nodes."""
     watchdogs: Mapping[str, WatchdogNow | None]
-    """The members that rely on watchdog fencing. None for a member that runs an older version."""
+    """The members that rely on watchdog fencing. None for a member that did not report its state."""
 
 
 def file_risks(root: Section) -> Iterator[Risk]:
@@ -61,8 +61,8 @@ def reload_risks(root: Section, cluster: RunningCluster) -> Iterator[Risk]:
                 f"a node that stalls for {timeouts.token_ms}ms would be declared lost, and reset if fencing is enabled"
             )
             yield Risk("timing", text)
-        if node in cluster.watchdogs:
-            yield from _lost_fencing(node, timeouts, ring, cluster.watchdogs[node])
+        if (watchdog := cluster.watchdogs.get(node)) is not None:
+            yield from _lost_fencing(node, timeouts, watchdog)
 
 
 def _lost_members(quorum: QuorumSettings, cluster: RunningCluster) -> Iterator[Risk]:
@@ -96,16 +96,9 @@ def _lost_quorum(quorum: QuorumSettings, ring: CorosyncSnapshot, offline: list[s
         )
 
 
-def _lost_fencing(node: str, new: Timeouts, ring: CorosyncSnapshot, watchdog: WatchdogNow | None) -> Iterator[Risk]:
+def _lost_fencing(node: str, new: Timeouts, watchdog: WatchdogNow) -> Iterator[Risk]:
     text = f"watchdog fencing of {node} would stop working: it needs a timeout of {new.watchdog_ms // 1000}s"
-    if watchdog is None:
-        armed_ms = Timeouts(ring.token_ms, ring.consensus_ms, new.device_ms if ring.device else 0).watchdog_ms
-        if new.watchdog_ms > armed_ms:
-            yield Risk(
-                "fencing",
-                f"{text}, and older Pacekeeper versions cannot change the watchdog timeout. Upgrade all nodes first",
-            )
-    elif watchdog.is_promised and 0 < watchdog.longest_ms < new.watchdog_ms:
+    if watchdog.is_promised and 0 < watchdog.longest_ms < new.watchdog_ms:
         limit = f"the limit is {watchdog.longest_ms // 1000}s"
         yield Risk(
             "fencing",

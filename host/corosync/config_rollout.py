@@ -80,9 +80,9 @@ class Rollout:
         return [node for node, ring in self.rings.items() if ring.conf != config_digest(self.root)]
 
     @property
-    def with_fixed_watchdog(self) -> list[str]:
-        """The members whose Pacekeeper release is too old to change the watchdog timeout while running."""
-        return [each.node for each in self._seen.members if each.taken.now is None or each.taken.now.watchdog is None]
+    def unreported(self) -> list[str]:
+        """The members that did not report their state."""
+        return [each.node for each in self._seen.members if each.taken.now is None]
 
     def risks(self, root: Section, leaving: str = "") -> list[Risk]:
         """Return the risks of loading the parsed corosync.conf `root` into the running cluster.

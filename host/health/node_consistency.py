@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
+from itertools import zip_longest
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -18,7 +19,6 @@ from host.health.node_identity import denied_machines
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.restarting.risks import file_risks
 from ipc.system.linux_distribution import this_family
-from ipc.text.config_file_errors import Severity
 from manage.common.durations import human_duration
 from manage.common.suggested_fix import Remedy, advise
 from manage.status.health_finding import REMEMBERED_S, RISK, WRONG, Finding
@@ -67,7 +67,7 @@ def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> l
         *(_corosync_aspects(rings, {member.node for member in members}) if rings else ()),
         Aspect(
             "all nodes can reach each other on every link",
-            (*_waiting_links(now), *_links(now), *_mtu_black_holes(now), *_without_ipv6(now)),
+            (*_waiting_links(now), *_links(now), *_mtu_black_holes(now)),
         ),
         Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
         Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
@@ -95,7 +95,7 @@ def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Findin
         yield Finding.of(WRONG, "machines.offline", f"{node} is offline", remedy=advice, node=node)
     for member in members:
         if member.taken.now is None:
-            why = " ".join(member.taken.problems) or "it runs an older version"
+            why = " ".join(member.taken.problems)
             summary, advice = f"{member.node} did not report its state", _check_files(member.node)
             yield Finding.of(WRONG, "machines.no-answer", summary, why, remedy=advice, node=member.node)
 
@@ -118,7 +118,7 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
     if conflicts:
         wait = _KEYS_FIRST
     for node, taken in trials.items():
-        for line, severity in zip(taken.problems, _severities(taken), strict=True):
+        for line, severity in zip_longest(taken.problems, taken.severities, fillvalue="error"):
             if severity != "info":
                 level, summary = WRONG if severity == "error" else RISK, f"a configuration file on {node} has a problem"
                 finding = Finding.of(level, "machines.file-problem", summary, line, remedy=_check_files(node))
@@ -132,18 +132,6 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
                 summary, advice = f"a change on {node} needs a restart", wait or _restart(trials, node)
                 finding = Finding.of(RISK, "machines.restart-pending", summary, text, remedy=advice, node=node)
                 yield replace(finding, text=f"{node}: {text}")
-
-
-def _severities(taken: ReloadResult) -> Sequence[Severity]:
-    """Return the severity of each configuration problem that a member reported.
-
-    For members on older releases, it is parsed from the message prefix `FILE: severity: `.
-    """
-    if len(taken.severities) == len(taken.problems):
-        return taken.severities
-    return [
-        "info" if ": info: " in line else "warning" if ": warning: " in line else "error" for line in taken.problems
-    ]
 
 
 def _restart(trials: dict[str, ReloadResult], node: str) -> Remedy:
@@ -237,9 +225,7 @@ def unused_addresses(now: dict[str, NodeSnapshot], gone: str = "") -> dict[str, 
     if any(told.waiting_links for told in now.values()):
         return {}
     own = {link.address for told in now.values() for link in told.all_links}
-    all_tell = all(told.ipv6_links is not None for told in now.values())
-    links = {node: told.all_links if all_tell else told.links for node, told in now.items()}
-    found = {node: [a for link in links[node] for a in link.named if a not in own] for node in now}
+    found = {node: [a for link in told.all_links for a in link.named if a not in own] for node, told in now.items()}
     return {node: addresses for node, addresses in found.items() if addresses}
 
 
@@ -313,7 +299,7 @@ def _links(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
 
 def _tcp_findings(node: str, link: LinkNow, told: NodeSnapshot, peers: list[str]) -> Iterator[Finding]:
     """Report the peers whose heartbeats arrive on a link, but that `node` cannot reach over TCP."""
-    port = str(link.tcp_port or "694 (or as set by streamport or udpport in ha.cf)")
+    port = link.tcp_port
     name = _shared_name(link, told)
     if unconnected := [peer for peer in peers if peer not in link.connected and node < peer]:
         text = f"{node} and {', '.join(unconnected)} exchange heartbeats on {name}, but have no TCP connection"
@@ -343,12 +329,7 @@ def _others_on(link: LinkNow, node: str, now: dict[str, NodeSnapshot]) -> list[s
     waiting = {name for name, told in now.items() for each in told.waiting_links if _shared_name(each, told) == shared}
     if node in waiting:
         return []
-    is_for_all = link in now[node].links
-    return [
-        name
-        for name, told in now.items()
-        if name not in (node, *waiting) and (is_for_all or told.ipv6_links is not None)
-    ]
+    return [name for name in now if name not in (node, *waiting)]
 
 
 def _mtu_black_holes(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
@@ -368,15 +349,6 @@ def _mtu_black_holes(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
             instruction = "Repair the network path, or lower the MTU until the next reboot"
             advice = advise(instruction, "ip link set", *device, "mtu", str(passes), on=", ".join(now))
         yield Finding.of(WRONG, "machines.link-mtu", text, remedy=advice, node=node, facts={"id": name, "mtu": passes})
-
-
-def _without_ipv6(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:
-    names = ", ".join(dict.fromkeys(link.name for told in now.values() for link in told.ipv6_links or ()))
-    for node, told in now.items():
-        if names and told.ipv6_links is None:
-            text = f"{node} runs a version without IPv6 support, so it cannot use {names}"
-            advice = advise(f"Keep an IPv4 link until {node} is upgraded")
-            yield Finding.of(RISK, "machines.no-ipv6", text, remedy=advice, node=node)
 
 
 def _cut_off(silent: set[tuple[str, str]]) -> str:

@@ -34,6 +34,6 @@ def _finding(sender: RefusedSender, *, is_missing: bool) -> Finding | None:
         instruction = "Wait for the fencing. If you have verified that the previous machine is powered off, confirm it"
         advice = advise(instruction, f"stonith_admin --confirm={node}")
     else:
-        advice = advise(f"Upgrade Pacekeeper on {node}, which then rejoins by itself")
+        advice = advise(f"Wait for {node} to rejoin by itself. If it does not, check its log")
     text = f"node {node} is running, but is not admitted to the cluster"
     return Finding.of(WRONG, "nodes.refused", text, sender.reason, remedy=advice, node=node, facts=facts)

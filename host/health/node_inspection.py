@@ -91,9 +91,9 @@ class Observation(msgspec.Struct, frozen=True):
     own: tuple[str, ...] = ()
     """The addresses that the node has."""
     failover: NodeFacts | None = None
-    """A part of the results of the failover checks. Released nodes send none."""
+    """A part of the results of the failover checks."""
     version: str = ""
-    """The version that the node runs, sent with `own`. Releases up to 1.1.0 send none."""
+    """The version that the node runs, sent with `own`."""
 
 
 class Inspection(NamedTuple):
@@ -185,13 +185,9 @@ def from_machine(finding: Finding, node: str) -> Finding:
 
 
 def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
-    """Return the finding with the names of `nodes` in place of its `{}` placeholder.
-
-    Also fill in a default code and summary, which findings from older releases lack.
-    """
-    text, summary = (each.replace("{}", listed(nodes), 1) for each in (finding.text, finding.summary or finding.text))
-    code, facts = finding.code or "surroundings.other", {**finding.facts, "nodes": tuple(nodes)}
-    return msgspec.structs.replace(finding, text=text, summary=summary, code=code, facts=facts)
+    """Return the finding with the names of `nodes` in place of its `{}` placeholder."""
+    text, summary = (each.replace("{}", listed(nodes), 1) for each in (finding.text, finding.summary))
+    return msgspec.structs.replace(finding, text=text, summary=summary, facts={**finding.facts, "nodes": tuple(nodes)})
 
 
 def versions_by_node(document: Document, nodes: Sequence[str]) -> dict[str, str]:

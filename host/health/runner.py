@@ -83,7 +83,7 @@ def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[
         with suppress(ClientError):
             kept = backend.client().divergences()
             live = [*live, *about_divergences(kept, int(time.time()))]
-            # The notice is missing without a DC, or if the DC runs an earlier release.
+            # The notice is missing without a DC.
             has_notice = any(topic.code == CIB_EDIT for topic in status.topics.values())
             if not has_notice and any(each.edit == "pending" for each in kept):
                 live = [*live, about_pending_edit()]

@@ -25,7 +25,7 @@ from stonith.sbd import AGENT, SETTINGS, SHARED, START_DELAY, has_automatic_timi
 
 _DELAYS_NOT_RUN = "fencing.sbd-delays-not-run"
 ADVISORY = (
-    sbd_checks.TIGHT_TIMEOUT, sbd_checks.OLD_DEFAULT, sbd_checks.UNLISTED, _DELAYS_NOT_RUN,
+    sbd_checks.TIGHT_TIMEOUT, sbd_checks.UNLISTED, _DELAYS_NOT_RUN,
     "fencing.sbd-slow", "fencing.sbd-start-delay", sbd_checks.SINGLE_DISK, sbd_checks.MULTIPATH,
 )  # fmt: skip
 """The findings that do not fail `crm cluster health sbd`."""
@@ -41,9 +41,7 @@ def with_sbd_findings(backend: Backend, others: list[Finding]) -> list[Finding]:
     if not (enabled_devices(document) or any(each.type == AGENT for each in fencing_devices(document))):
         return others
     nodes = inspect_members(document, backend.client().state().members)
-    # A version that supports the inspection does not use the old default.
-    ignored = "" if any(each.daemon.problem for each in nodes) else sbd_checks.OLD_DEFAULT
-    findings = [each for each in about_sbd(document, nodes) if each.code != ignored]
+    findings = list(about_sbd(document, nodes))
     if any(each.level in (WRONG, UNSEEN) for each in findings):
         others = [each for each in others if each.code != "fencing.tested"]
     findings = findings or [Finding.of(WELL, "fencing.sbd-ok", "sbd watches the fencing disks")]

@@ -16,7 +16,6 @@ from contextlib import suppress
 from pathlib import Path
 
 from heartbeat import systemd_unit
-from heartbeat.status_query import running_status
 from heartbeat.systemd_unit import SYSTEMD
 from host.install import (
     cib_schemas,
@@ -35,7 +34,6 @@ from host.install.upgraded_files import upgrade_node_files
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import this_family
-from ipc.system.node_name import host_name, store_node_name
 from ipc.system.programs import run_program, systemctl
 from ipc.tool_error import Failure
 from ocf.lib import process_table
@@ -71,7 +69,6 @@ def install() -> list[str]:
         command_links.link_free_names()
         heartbeat_unit.install_if_free()
         told += _refresh_names_and_units()
-        _store_name_of_running_node()
         _update_wrappers()
         if home is not None:
             remove_unused(home)
@@ -250,13 +247,6 @@ def _refresh_names_and_units() -> list[str]:
         except Failure as error:
             return [f"some links to Pacekeeper's command-line tools could not be created: {error}", *error.details]
     return []
-
-
-def _store_name_of_running_node() -> None:
-    """Store the name of a node that an earlier release started, because its next start may have another host name."""
-    directories = NodeDirectories.from_environment()
-    if (status := running_status(directories)) is not None and status.node == host_name():
-        store_node_name(directories, status.node)
 
 
 def _files() -> dict[Path, str]:

@@ -30,8 +30,6 @@ NEXT_S = 600.0
 """The timeout between two messages. It is long because the user may have to answer a prompt."""
 MEMBER_S = 90.0
 """How long a started node may take to become a member."""
-SILENT_WAIT_S = 40.0
-"""How long a machine that does not understand `Busy` is kept waiting. It gives up after 60 seconds."""
 _POLL_S = 0.2
 
 
@@ -91,15 +89,11 @@ class JoinSession:
         The lock must be held before the list of members and ports (`Welcome`) is sent to the new node, because another
         join would make that list outdated.
         """
-        until = time.monotonic() + SILENT_WAIT_S
         while holder := self._lock.try_acquire():
             pause()
-            if self._machine.can_wait:
-                self._visitor.answer(Busy(holder))
-                if not isinstance(self._visitor.receive(NEXT_S), Knock):
-                    raise ValueError("expected another Knock message")
-            elif time.monotonic() >= until:
-                raise Failure(exit_codes.TRY_AGAIN, f"{holder} is in progress: try again when it has finished")
+            self._visitor.answer(Busy(holder))
+            if not isinstance(self._visitor.receive(NEXT_S), Knock):
+                raise ValueError("expected another Knock message")
 
     def _try_paths(self, links: tuple[LinkOffer, ...], addresses: tuple[str, ...], marker: bytes) -> PathsTried:
         ends = [

@@ -11,7 +11,7 @@ from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.file_changes import AddNode, FileChange, ReloadResult, RemoveNode
-from heartbeat.ip_addresses import is_ipv6, is_loopback
+from heartbeat.ip_addresses import is_loopback
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.corosync import local_corosync as corosync_here
@@ -67,19 +67,10 @@ class MemberAdmission:
             )
             raise Failure(exit_codes.EXISTS, text)
         links = tuple(self.links())
-        if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
-            text = f"the cluster has an IPv6 link, but the Pacekeeper version on {new.name} supports only IPv4"
-            raise Failure(exit_codes.CONFIG, f"{text}. Install the same version as on the cluster nodes")
         engine = self._config().engine
         if engine == "corosync" and "corosync" not in (new.of_corosync or ()):
-            way = (
-                ("install the same Pacekeeper version as on the cluster nodes")
-                if new.of_corosync is None
-                else f"run '{corosync_here.INSTALL}'"
-            )
-            raise Failure(
-                exit_codes.NOT_INSTALLED, f"the cluster uses Corosync, which is not available on {new.name}: {way}"
-            )
+            text = f"the cluster uses Corosync, which is not available on {new.name}: run '{corosync_here.INSTALL}'"
+            raise Failure(exit_codes.NOT_INSTALLED, text)
         if new.name in remote_names(self._backend.parsed()):
             text = (
                 f"{new.name} is already a remote node of the cluster. Run 'crm cluster remove "
@@ -90,9 +81,6 @@ class MemberAdmission:
         here, known = this_machine(), copy.node_names()
         findings = [*self._check_machine(new, known), *about_pending_edits(here.name, trials)]
         sbd = sbd_join.offer(copy.document, new.name)
-        if sbd and not new.knows_sbd:
-            text = f"the cluster uses SBD, which the Pacekeeper version on {new.name} does not set up"
-            findings.append(Finding(text, "run 'crm sbd status' after the join", refuses=False))
         return Welcome(
             here,
             names[0] if names else "",

@@ -46,15 +46,12 @@ class Machine(Struct, frozen=True):
     """The time at which the message was sent, in milliseconds since the epoch."""
     interfaces: tuple[Interface, ...]
     knows_ipv6: bool = False
-    """Whether the machine's version supports IPv6."""
+    """Always True, like `knows_remote`, `can_wait` and `knows_sbd`. An inviting node of release 1.2 checks them."""
     knows_remote: bool = False
-    """Whether the machine's version can run as a remote node."""
     of_corosync: tuple[str, ...] | None = None
-    """Which of `corosync` and `corosync-qdevice` are installed. None if the version does not support Corosync."""
+    """Which of `corosync` and `corosync-qdevice` are installed."""
     can_wait: bool = False
-    """Whether its version understands `Busy`."""
     knows_sbd: bool = False
-    """Whether its version sets up SBD when it joins."""
     other_addresses: tuple[str, ...] = ()
     """The addresses that `interfaces` omits, such as secondary IPv4 addresses."""
 
@@ -218,7 +215,7 @@ class Welcome(Struct, frozen=True, tag=True):
     watchdog: str = ""
     """The device that the new node needs for watchdog fencing; empty if the cluster does not use that."""
     voters: tuple[str, ...] = ()
-    """The nodes that have a vote. Empty if the inviting node's version does not support `LetIn.standby`."""
+    """The nodes that have a vote."""
     sbd: SbdOffer | None = None
     watchdog_driver: str = ""
     """The kernel module to load if the new node has no watchdog."""

@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from cib.configuration import REMOTE_PORT, ConfiguredRemote, MachineAddress, nodes, remote_nodes, voters
 from cib.document import Document
 from cib.tree.xml import descendants, tag_of
-from crmd.peer_messages import REMOTE_NODES
 from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import (
     CERTIFICATE_ATTRIBUTE,
@@ -74,14 +73,13 @@ def check_remote_name(document: Document, name: str, *, guest: bool) -> None:
             raise Failure(exit_codes.EXISTS, text)
 
 
-def refuse_earlier_versions(backend: Backend) -> None:
-    """Raise Failure unless there is a DC and all members support remote nodes."""
+def require_joined_members(backend: Backend) -> None:
+    """Raise Failure unless there is a DC and all members have joined it."""
     state = backend.client().state()
     if not state.dc:
         raise Failure(exit_codes.TRY_AGAIN, "the cluster currently has no DC. Try again in a few seconds")
-    if REMOTE_NODES not in state.all_know:
-        text = "some members are still joining, or run a version that does not support remote nodes"
-        raise Failure(exit_codes.UNAVAILABLE, f"{text}. Run 'crm cluster check' to compare their versions")
+    if not state.all_joined:
+        raise Failure(exit_codes.UNAVAILABLE, "some members are still joining. Try again in a few seconds")
 
 
 def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str, standby: bool = False) -> None:
@@ -118,12 +116,6 @@ class RemoteAdmission:
 
         The reply lists any problems found with that machine.
         """
-        if not new.knows_remote:
-            text = (
-                f"the Pacekeeper version on {new.name} cannot run as a remote node. Install the same version "
-                "as on the cluster nodes"
-            )
-            raise Failure(exit_codes.CONFIG, text)
         document, known = self._checked()
         names = [e.get("value", "") for e in descendants(document.root) if e.get("name") == "cluster-name"]
         offer = RemoteOffer(self.name, self._endpoint(known).port, is_connected=known is not None or not self._guest)
@@ -159,7 +151,7 @@ class RemoteAdmission:
 
         Return the CIB and the node's existing configuration, if any.
         """
-        refuse_earlier_versions(self._backend)
+        require_joined_members(self._backend)
         document = self._backend.parsed()
         check_remote_name(document, self.name, guest=self._guest)
         return document, remote_nodes(document).get(self.name)

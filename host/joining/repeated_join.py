@@ -21,14 +21,13 @@ from crmd.remote_access.remote_node_certificates import (
 )
 from heartbeat.config.authkeys import read_authkeys
 from host.joining.config_file_transfer import AUTHKEYS, USED_TOKEN
-from host.joining.connection import InviterConnection, JoinConnection, JoinRefused
+from host.joining.connection import InviterConnection, JoinConnection
 from host.joining.host_facts import this_machine
 from host.joining.messages import PROTOCOL, Joined, Knock
 from host.joining.token import JoinToken
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
-from ipc.transport.blocking_client import Unreachable
 from manage.cib_backend import LiveBackend
 from manage.common.atomic_files import write_atomically
 
@@ -49,19 +48,13 @@ def is_used_token(directories: NodeDirectories, token: JoinToken) -> bool:
 
 
 def confirm_membership(inviting: InviterConnection, token: JoinToken, directories: NodeDirectories) -> None:
-    """Raise `JoinRefused` unless the inviting node confirms that this machine is a node of its cluster."""
+    """Raise `JoinRefused` or OSError unless the inviting node confirms that this machine belongs to its cluster."""
     if is_remote_machine(directories.config):
         pem = (directories.config / DIRECTORY / MACHINE).read_text(encoding="ascii")
         credential = fingerprint(ssl.PEM_cert_to_DER_cert(pem[pem.index(ssl.PEM_HEADER) :])).encode()
     else:
         credential = _cluster_key(directories)
-    try:
-        inviting.ask(Knock(PROTOCOL, token.secret, this_machine(), _proof(credential, token.secret)), Joined)
-    except Unreachable:
-        raise JoinRefused(
-            "the inviting node gave no confirmation that this machine has already joined. Upgrade the "
-            "inviting node if it runs an earlier version"
-        ) from None
+    inviting.ask(Knock(PROTOCOL, token.secret, this_machine(), _proof(credential, token.secret)), Joined)
 
 
 class MembershipConfirmation:

@@ -11,7 +11,6 @@ from pathlib import Path
 from msgspec import Struct
 
 from crmd.client_errors import ClientError
-from heartbeat.cluster_queries import FORCE_VARIABLE
 from host.corosync import local_corosync, service_control
 from host.joining import machine_setup, remoted_control
 from host.joining.node_service_control import UNIT
@@ -142,8 +141,7 @@ class ClusterServices(Struct, frozen=True):
                 self.run(nodes, ["crm", "cluster", "restart"])
         elif nodes:
             # Approved nodes must not check again: each would see the others stopping, and refuse.
-            prefix = ["env", f"{FORCE_VARIABLE}=1"] if is_approved else []
-            self._run_by_node_type(nodes, [*prefix, "heartbeat", "restart"], "restart")
+            self._run_by_node_type(nodes, ["heartbeat", "restart", *(["--force"] if is_approved else [])], "restart")
         else:
             self._heartbeat("restart", *(["--force"] if is_approved else []))
 

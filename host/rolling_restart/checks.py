@@ -17,7 +17,6 @@ from cib.document import Document
 from cib.requests import Request
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
-from crmd.peer_messages import LEFT_RUNNING
 from crmd.running_drill_record import DrillMark
 from host.health.failover.planned import current_failover
 from host.health.runner import examine
@@ -109,8 +108,8 @@ def upgrade_findings(run: Run, names: Sequence[str]) -> list[Finding]:
 def in_place_objections(backend: Backend, run: Run, names: Sequence[str]) -> Iterator[str]:
     """Describe why nodes cannot be restarted with their resources running."""
     facts, document = gather_facts(backend.client()), backend.parsed()
-    if LEFT_RUNNING not in backend.client().state().all_know:
-        yield "some members run a version that cannot leave resources running. Omit --no-downtime"
+    if not backend.client().state().all_joined:
+        yield "some members are still joining"
     status = read_status_with_services(document)
     if status.summary.maintenance_mode and not run.needs_maintenance:
         yield advise("End it first", "crm maintenance off").after("the cluster is already in maintenance mode")

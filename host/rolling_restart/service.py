@@ -47,13 +47,10 @@ def survives_reboot() -> bool:
 
 
 def command() -> list[str]:
-    """Return the command line of the stored run's coordinator. After a package upgrade, it runs the new version.
-
-    A run without downtime keeps its version, because it may install an older package that lacks this mode.
-    """
-    run = run_state.load()
-    python = sys.executable if run is not None and run.no_downtime else str(interpreter())
-    return [python if word == sys.executable else word for word in own_command(entry_points.ROLLING_RESTART)]
+    """Return the command line of the coordinator. After a package upgrade, it runs the new version."""
+    return [
+        str(interpreter()) if word == sys.executable else word for word in own_command(entry_points.ROLLING_RESTART)
+    ]
 
 
 def start() -> None:

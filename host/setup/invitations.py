@@ -11,7 +11,7 @@ from host.joining.invitation import Kind
 from host.joining.invitation_control import VALID_MIN_OVER_SSH
 from host.joining.machine_setup import reject_on_remote_node
 from host.joining.member_admission import MemberAdmission
-from host.joining.remote_node_admission import check_remote_name, refuse_earlier_versions
+from host.joining.remote_node_admission import check_remote_name, require_joined_members
 from host.joining.setup_steps import (
     refuse_findings,
 )
@@ -44,7 +44,7 @@ def _prepare_for_remote(context: ProcedureContext, name: str, kind: Kind) -> Non
 
     Any member may later run a remote node's connection resource.
     """
-    refuse_earlier_versions(context.backend)
+    require_joined_members(context.backend)
     document, members = context.backend.parsed(), context.backend.client().state().members
     check_remote_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config

@@ -81,9 +81,6 @@ def join_cluster(
         context.info("comparing this machine with the cluster nodes and testing the network")
         examined = examine(inviting, token, context.info, options.networks)
         welcome, offer = examined.welcome, examined.welcome.remote
-        if standby and not welcome.voters:
-            text = f"the Pacekeeper version on {welcome.machine.name} does not support --standby"
-            raise ProcedureError(f"{nothing}: {text}. Run 'crm cluster add' on an upgraded node")
         found = [*examined.findings, *_check_node_type(offer, nothing), *corosync_conflicts(welcome.engine)]
         refuse_findings(context, found, nothing)
         if context.dry_run:

@@ -290,7 +290,7 @@ def _remove_from_corosync_conf(context: ProcedureContext, name: str) -> None:
 def _is_removable_via_cluster(context: ProcedureContext, name: str) -> bool:
     """Return whether a node can be removed by a request sent over the cluster's own links.
 
-    The node must be a current member, and all members must support that request.
+    The node must be a current member, and all members must have joined the DC.
     """
     if not context.backend.live or name not in context.backend.client().state().members:
         return False
@@ -325,7 +325,7 @@ def _remove_from_ha_cf(context: ProcedureContext, name: str, ha_cf: str) -> dict
         try:
             told = context.backend.client().change_files(RemoveNode(name, addresses=addresses))
         except ClientError:
-            pass  # a member with an earlier version does not support this; edit the files instead
+            pass  # for example, a member is still joining; edit the files instead
         else:
             failed = {each.node: "; ".join(each.taken.problems) for each in told.members if not each.taken.ok}
             return dict.fromkeys(told.off, "is offline") | failed

@@ -72,11 +72,9 @@ def set_token(context: ProcedureContext, token_ms: int) -> NewTimeout:
             text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
         )
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
-    if config is not None and config.watchdog and (old := rollout.with_fixed_watchdog):
-        text = (
-            f"timing: the Pacekeeper version on {', '.join(old)} or on the DC is too old to change the watchdog timeout"
-        )
-        raise ProcedureError(text, ("  Upgrade all nodes first.",))
+    if config is not None and config.watchdog and (silent := rollout.unreported):
+        text = f"timing: cannot check the watchdog timeout, because {', '.join(silent)} did not report"
+        raise ProcedureError(text, ("  Run 'crm cluster health' for the reason.",))
     is_shorter = any(token_ms < ring.token_ms for ring in rollout.rings.values())
     rollout.change(lambda text: timeouts.with_token(text, token_ms), trial=context.dry_run)
     if is_shorter:

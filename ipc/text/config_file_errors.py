@@ -34,7 +34,7 @@ class Problem(msgspec.Struct, frozen=True):
 def render(problem: Problem) -> str:
     """Format a configuration problem as `FILE:LINE:COLUMN: severity: text; expected …`.
 
-    Keep this format, because text editors and nodes running older releases parse it.
+    Keep this format, because text editors parse it.
     """
     place = str(problem.file)
     if problem.line:

@@ -21,6 +21,8 @@ FOR_OTHERS = {"INVALID", "padding", "joined_at", "vip_ms", "write_kept"}
 
 The demo's JSON keys and the methods of `Lab` are released interfaces.
 """
+FOR_RELEASED_NODES = {"can_wait", "examines_files", "knows_ipv6", "knows_remote", "knows_sbd"}
+"""Fields of messages that only the nodes of release 1.2 read."""
 
 
 def named_in_texts():
@@ -43,7 +45,7 @@ def named_in_texts():
 def test_all_names_are_used():
     vulture = Vulture()
     vulture.scavenge([str(ROOT / name) for name in (*SOURCE, "tests", "packages")])
-    known = named_in_texts() | FOR_LIBRARIES | FOR_OTHERS
+    known = named_in_texts() | FOR_LIBRARIES | FOR_OTHERS | FOR_RELEASED_NODES
     json_keys = set((ROOT / "tests/unit/crmsh/json_keys.txt").read_text().split())  # read by users' programs
     unused = [
         f"{path}:{each.first_lineno}: {each.name}"

@@ -26,9 +26,8 @@ REMEDIES = {
     "secret": advise("Copy the secret from a node that has it", "cibsecret sync"),
 }
 """The advice for each kind of problem that only the node inspection finds."""
-_NO_RESULT = FailoverReason("not-checked", "inspection", "the node did not report, or runs an older version")
+_NO_RESULT = FailoverReason("not-checked", "inspection", "the node did not report")
 _NO_NODES = FailoverReason("not-checked", "inspection", "no results from the nodes are available")
-_OLDER_VERSION = FailoverReason("not-checked", "files", "the node runs an older version, which cannot compare files")
 _DIFFERENCES_MAX = 3
 _UNFINISHED = FailoverReason("not-checked", "inspection", "the node's checks did not reach every resource")
 
@@ -74,10 +73,7 @@ class NodeComparison:
         reference, here = self._of(resource, active), self._of(resource, node)
         if reference is None or here is None or not reference.items:
             return
-        if node not in self._files:
-            yield from () if is_running else (_OLDER_VERSION,)
-            return
-        states = self._files.get(active, {}), self._files[node]
+        states = self._files.get(active, {}), self._files.get(node, {})
         known = {each.subject for each in here.unmet if each.certainty != "not-checked" and each not in reference.unmet}
         known |= {each.subject for each in _other_uids(here, reference, active) if shares_files}
         found = summarised(compare(reference.items, active, *states, shares_files=shares_files))

@@ -44,7 +44,7 @@ class ResourceFacts(Struct, omit_defaults=True):
 
 
 class Scope(Struct, frozen=True):
-    """Limits a node's inspection to the failover checks. Released nodes ignore it."""
+    """Limits a node's inspection to the failover checks."""
 
     resources: list[str] = []
     """The primitives to check. If the list is empty, all primitives that should run are checked."""
@@ -62,11 +62,10 @@ class NodeFacts(Struct, omit_defaults=True):
     addresses: list[str] = []
     """The node's addresses, without virtual IPs and loopback addresses."""
     examines_files: bool = False
-    """False for releases that cannot compare files."""
+    """True in a node's first part. Release 1.2 compares the node's files only then."""
 
     def add(self, part: NodeFacts) -> None:
         self.resources |= part.resources
         self.listeners += part.listeners
         self.addresses += part.addresses
-        self.examines_files |= part.examines_files
         self.bmc_address = self.bmc_address or part.bmc_address

@@ -30,11 +30,10 @@ def examine_nodes(document: Document, facts: Mapping[str, NodeFacts], *, with_ti
     names = sorted({each for name in facts for each in (name, name.partition(".")[0])})
     addresses = sorted({each for node in facts.values() for each in node.addresses})
     question = Question(with_parents(listed), names, addresses, with_times)
-    nodes = [name for name, each in facts.items() if each.examines_files]
     # Equal answers share one object, so that memory does not grow with the number of nodes.
     ask = partial(_ask, document, question, cache(_decoded))
     with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        return dict(zip(nodes, pool.map(ask, nodes), strict=True))
+        return dict(zip(facts, pool.map(ask, facts), strict=True))
 
 
 def _ask(

@@ -70,9 +70,9 @@ def inspect_files(backend: Backend, name: str, nodes: Sequence[str] | None, sour
     facts, errors = inspect_for_failover(document, asked, Scope(names, source))
 
     def failure_of(node: str) -> str:
-        return printable(errors.get(node, "it runs an older version" if node in reachable else "it is offline"))
+        return printable(errors.get(node, "it sent no results" if node in reachable else "it is offline"))
 
-    if source not in facts or not facts[source].examines_files or source in errors:
+    if source not in facts or source in errors:
         raise Failure(exit_codes.UNAVAILABLE, f"{source} did not list the files of '{name}': {failure_of(source)}")
     if unchecked := [each for each in names if each not in facts[source].resources]:
         raise Failure(exit_codes.UNAVAILABLE, f"{source} did not list the files of {unchecked[0]} in time")

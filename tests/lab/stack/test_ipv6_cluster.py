@@ -1,4 +1,4 @@
-"""Test clusters on IPv6 networks, and the migration to IPv6 with a member that supports only IPv4."""
+"""Test clusters on IPv6 networks."""
 
 import pytest
 
@@ -19,17 +19,17 @@ def shell(node: Node, line: str) -> str:
     return node.run(["sh", "-c", f"({line}) 2>&1"], check=False).stdout
 
 
-def give_ipv6(lab: Lab, network: str, *, keep_ipv4: bool = False) -> None:
+def give_ipv6(lab: Lab, network: str) -> None:
     """Number the nodes in a network; a global one is in /etc/hosts, and has temporary addresses too."""
     hosts = "".join(f"{network}{number} {name}\n" for number, name in enumerate(lab.nodes, start=1))
     for number, node in enumerate(lab.nodes.values(), start=1):
         is_global = not network.startswith("fe80")
-        lines = [] if keep_ipv4 else [f"ip {'-4' if is_global else ''} address flush dev {INTERFACE}"]
+        lines = [f"ip {'-4' if is_global else ''} address flush dev {INTERFACE}"]
         lines.append(f"echo 2 >/proc/sys/net/ipv6/conf/{INTERFACE}/use_tempaddr")
         lines.append(f"ip address add {network}{number}/64 dev {INTERFACE} nodad {'mngtmpaddr' * is_global}")
         lines.append(f"ip link set {INTERFACE} gso_max_segs 1")
         if is_global:
-            lines.append(f"printf '{hosts}' >>/etc/hosts" if keep_ipv4 else f"printf '{hosts}' >/etc/hosts")
+            lines.append(f"printf '{hosts}' >/etc/hosts")
         node.run(["sh", "-ec", "\n".join(lines)])
 
 

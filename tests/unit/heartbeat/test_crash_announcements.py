@@ -21,7 +21,7 @@ from heartbeat.events import (
 )
 from heartbeat.last_words import await_end
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
-from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
+from heartbeat.packets import LastWord, Remains
 from heartbeat.supervision.child_processes import CRASH_ANNOUNCER_LOCK
 from heartbeat.supervision.events import ChildAttached, ProcessStarted
 from heartbeat.views.draining_peers import DrainingPeers
@@ -165,20 +165,12 @@ def test_regenerated_announcements_use_new_sequence_numbers() -> None:
     assert [opener.open(data, "eth0").payload for data in words] == [b"one", b"another"]
 
 
-def test_no_announcement_is_returned_if_none_was_prepared() -> None:
-    """A heartbeat of a release that did not know them ends before the field that says so."""
+def test_announcements_are_prepared_once_a_peer_was_seen() -> None:
     bench = Bench()
     bench.live()
     assert not bench.node.crash_announcements_supported
     (beat,) = heartbeats(bench.give(TimerFired("heartbeat.next")))
-    assert beat.understands
-    older = msgspec.msgpack.encode(
-        msgspec.msgpack.decode(msgspec.msgpack.encode(beat))[: 1 + Heartbeat.__struct_fields__.index("understands")]
-    )
-    packet = msgspec.msgpack.decode(older, type=Packet)
-    assert isinstance(packet, Heartbeat)
-    bench.receive(msgspec.structs.replace(packet, sender=B))
-    assert not bench.node.crash_announcements_supported
+    assert beat.understands >= 5, "release 1.2 requires this level for all of its packet types"
     bench.receive(msgspec.structs.replace(beat, sender=B, sequence=9))
     assert bench.node.crash_announcements_supported
 
@@ -228,5 +220,5 @@ def test_announcer_is_not_started_after_a_clean_exit(tmp_path: Path) -> None:
     )
     will.seal(DatagramSealer(keys(), ALICE, SALT), ALICE, msgspec.msgpack.encode)
     will.dismiss()
-    will.refresh("a", (), NOW, understood=True)
+    will.refresh("a", (), NOW, has_peers=True)
     assert not (tmp_path / CRASH_ANNOUNCER_LOCK).exists()

@@ -32,11 +32,10 @@ def reaction(sender, rejection, sequence):
     return LocalIdentity(sender.origin, HARDWARE).denied("b", rejection.denial, sender.member, sequence, 0)
 
 
-@pytest.mark.parametrize("nonce", [2, None], ids=["current", "released"])
-def test_restart_is_admitted_once_the_previous_incarnation_is_silent(admission, nonce):
-    rejection = admission.screen(beat(6, nonce), 499)
-    assert (rejection.verdict, rejection.denial is None) == ("wait", nonce is None)
-    assert admission.screen(beat(6, nonce), 500) is None
+def test_restart_is_admitted_once_the_previous_incarnation_is_silent(admission):
+    rejection = admission.screen(beat(6, 2), 499)
+    assert (rejection.verdict, rejection.denial is None) == ("wait", False)
+    assert admission.screen(beat(6, 2), 500) is None
 
 
 def test_announced_end_admits_the_successor_at_once(admission):

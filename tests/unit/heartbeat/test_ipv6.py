@@ -32,11 +32,11 @@ def config(lines: str) -> HaConfig:
     return found.config
 
 
-def checked(directory: Path, lines: str, **more: tuple[str, ...]) -> CheckedFiles:
+def checked(directory: Path, lines: str) -> CheckedFiles:
     (directory / "ha.cf").write_text(HEAD + lines)
     (directory / "authkeys").write_text("auth 1\n1 sha256 secret\n")
     (directory / "authkeys").chmod(0o600)
-    return check_files(NodeDirectories(*[directory] * 4), "n1", None, **more)
+    return check_files(NodeDirectories(*[directory] * 4), "n1")
 
 
 @pytest.mark.parametrize(
@@ -208,11 +208,3 @@ def test_rejected_sender_is_identified_by_address() -> None:
     refusals = Refusals()
     refusals.count("[fd00::2]:694", "wrong digest", Milliseconds(0))
     assert [sender.address for sender in refusals.recent(Milliseconds(1))] == ["fd00::2"]
-
-
-def test_last_ipv4_link_is_kept_while_a_node_lacks_ipv6_support(tmp_path: Path) -> None:
-    refused = checked(tmp_path, "ucast lo ::1\n", only_ipv4=("n2",))
-    assert refused.config is None
-    assert "error: no IPv4 link is left, which would disconnect n2" in refused.lines[0]
-    assert checked(tmp_path, "ucast lo ::1\nucast lo 127.0.0.1\n", only_ipv4=("n2",)).config is not None
-    assert checked(tmp_path, "ucast lo ::1\n", only_ipv4=("removed",)).config is not None

@@ -104,17 +104,16 @@ def test_a_trial_reports_the_link_and_watchdog_that_a_restart_would_lose(tmp_pat
     assert "has no watchdog" in watchdog
 
 
-def with_keys(name, file, *, is_released=False):
+def with_keys(name, file):
     taken = member(name, file="debug 1", named=("10.0.0.9",)).taken
     changes = () if file == OLD else ("key 1: changed",)
-    running = None if is_released else shown(OLD)
-    return NodeFiles(name, replace(taken, changes=changes, keys=shown(file), keys_in_force=running))
+    return NodeFiles(name, replace(taken, changes=changes, keys=shown(file), keys_in_force=shown(OLD)))
 
 
-@pytest.mark.parametrize(("others", "is_released"), [(OLD, False), (OLD, True), (REPLACED, False)])
-def test_health_advises_no_reload_or_restart_with_conflicting_keys(others, is_released):
+@pytest.mark.parametrize("others", [OLD, REPLACED])
+def test_health_advises_no_reload_or_restart_with_conflicting_keys(others):
     files = {"n1": others, "n2": others, "n3": REPLACED}
-    found = "\n".join(told(*(with_keys(name, file, is_released=is_released) for name, file in files.items())))
+    found = "\n".join(told(*(with_keys(name, file) for name, file in files.items())))
     assert "on n3 would disconnect it from n1, n2" in found
     assert "heartbeat re" not in found
 

@@ -24,7 +24,7 @@ from heartbeat.session.messages import (
     SessionEvent,
     StreamBroken,
 )
-from heartbeat.session.reliable_delivery import TURN_BYTES_MAX, Session
+from heartbeat.session.reliable_delivery import STALL_TIMER, TURN_BYTES_MAX, Session
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer, TimerFired
@@ -52,6 +52,8 @@ class Wire:
 
     def give(self, member: Member, event: SessionEvent) -> list[SessionEffect]:
         effects = self.sessions[member].handle(event, NOW)
+        # The clock stands still here, so nothing stalls. See test_session_fallback.py for that.
+        effects = [each for each in effects if not (isinstance(each, SetTimer) and each.name == STALL_TIMER)]
         self.effects += effects
         for effect in effects:
             match effect:

@@ -26,8 +26,8 @@ MESSAGES = [b"first", random.Random(0).randbytes(200_000), b"", *(b"%d" % number
 class Pair:
     """Two sessions with a TCP connection that can stall, and a channel that loses, repeats and reorders packets."""
 
-    def __init__(self, *, loss=0.0, delay_ms=1, is_supported=True):
-        self.sessions = {member: Session(member, can_fall_back=lambda: is_supported) for member in (A, B)}
+    def __init__(self, *, loss=0.0, delay_ms=1):
+        self.sessions = {member: Session(member) for member in (A, B)}
         self.random = random.Random(1)
         self.loss = loss
         self.delay_ms = delay_ms
@@ -120,13 +120,6 @@ def test_a_silent_peer_gets_one_fragment_per_timeout_and_the_rest_when_it_return
     pair.loss = 0
     pair.run(2 * STALL_MS)
     assert pair.delivered == MESSAGES
-
-
-def test_released_nodes_get_no_fragments():
-    pair = Pair(is_supported=False)
-    pair.send(MESSAGES)
-    pair.run(5000)
-    assert pair.fragments == []
 
 
 @pytest.mark.parametrize(("sender", "to"), [(A, Member("c", 1)), (A, Member("b", 0)), (Member("a", 0), B)])

@@ -67,10 +67,8 @@ def test_write_failure_is_reported_and_preserves_the_old_state(tmp_path: Path) -
     assert read_state(tmp_path) == STATE
 
 
-def test_version_0_1_0_reads_the_current_format(tmp_path: Path) -> None:
-    """It knows three fields of the state, and its checksum is about these."""
-
-    class Released(msgspec.Struct):
+def test_the_checksum_covers_the_fields_that_stored_files_use(tmp_path: Path) -> None:
+    class Checked(msgspec.Struct):
         generation: int
         voted: int
         nodes: tuple[str, ...]
@@ -78,5 +76,5 @@ def test_version_0_1_0_reads_the_current_format(tmp_path: Path) -> None:
     write_state(tmp_path, msgspec.structs.replace(STATE, contested=True))
     assert read_state(tmp_path).contested
     written = msgspec.json.decode((tmp_path / FILE_NAME).read_bytes())
-    known = msgspec.convert(written["state"], Released)
+    known = msgspec.convert(written["state"], Checked)
     assert written["checksum"] == zlib.crc32(msgspec.json.encode(known))

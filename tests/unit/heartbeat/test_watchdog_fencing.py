@@ -100,7 +100,7 @@ def test_suspend_that_also_stops_the_watchdog_violates_the_guarantee() -> None:
         (WATCHDOG_MS, VOTERS, (1, None), True),
         (WATCHDOG_MS, VOTERS, (1, 1), False),
     ],
-    ids=["no watchdog", "one faster than deadtime", "two nodes", "a member of an older release", "not wanted"],
+    ids=["no watchdog", "one faster than deadtime", "two nodes", "a member that has not acknowledged", "not wanted"],
 )
 def test_unreliable_self_fencing_is_not_advertised(
     watchdog_ms: int, voters: tuple[str, ...], answers: tuple[int | None, ...], wanted: bool

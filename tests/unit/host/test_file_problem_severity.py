@@ -1,4 +1,4 @@
-"""Health takes the severity of a problem in ha.cf from a typed field, and from the text only for released nodes."""
+"""Health takes the severity of a problem in ha.cf from a typed field, never from the text."""
 
 import pytest
 
@@ -14,10 +14,6 @@ def levels(**answer):
 @pytest.mark.parametrize(("severity", "expected"), [("info", []), ("warning", ["risk"]), ("error", ["wrong"])])
 def test_the_text_does_not_affect_the_level(text, severity, expected):
     assert levels(problems=(text,), severities=(severity,)) == expected
-
-
-def test_the_lines_of_a_released_node_are_classified():
-    assert levels(ok=False, problems=("f:1: info: a", "f:2: warning: b", "f:3: error: c")) == ["risk", "wrong"]
 
 
 def test_a_rejection_without_a_severity_is_an_error():

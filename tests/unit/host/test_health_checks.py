@@ -110,9 +110,8 @@ def test_a_remote_node_waits_for_the_end_of_maintenance_after_a_restore(maintena
     [
         ("Any wording.", (Topic("fencing-disabled"),), False),
         ("Fencing is off for another reason.", (OTHER,), True),
-        ("Fencing is off: a node is assumed to be down 1000 ms after its last heartbeat", (), False),
     ],
-    ids=["same condition", "similar text", "released DC"],
+    ids=["same condition", "similar text"],
 )
 def test_a_note_is_merged_with_a_finding_by_its_topic(text: str, topics: tuple[Topic, ...], is_shown: bool) -> None:
     status = read_status_with_services(TWO_NODES.encode())

@@ -1,14 +1,9 @@
 """Log rotation reopens the log files and does nothing else."""
 
-import signal
 from pathlib import Path
-from types import SimpleNamespace
-
-import pytest
 
 from host import log_rotation
 from host.install.system_files import REOPEN_LOGS, settings, units
-from ipc.files.node_directories import NodeDirectories
 from ipc.system.linux_distribution import DEBIAN, SUSE
 from lab.namespaces.waiting import wait_for
 from tests.unit.heartbeat.test_daemon import nodes  # noqa: F401
@@ -34,12 +29,3 @@ def test_rotation_reopens_the_log_and_leaves_edits_pending(nodes) -> None:  # no
     log_rotation.reopen_logs(node.directories)
     wait_for("the writer thread reopens the log", log.exists)
     assert node.reload().changes == ("key 1: changed",)
-
-
-@pytest.mark.parametrize(("commands", "expected"), [("", [(77, signal.SIGHUP)]), ("on", [])])
-def test_only_a_daemon_without_reload_gets_sighup(tmp_path, monkeypatch, commands, expected) -> None:
-    sent = []
-    monkeypatch.setattr(log_rotation, "running_status", lambda _: SimpleNamespace(pid=77, commands=commands))
-    monkeypatch.setattr(log_rotation.os, "kill", lambda *arguments: sent.append(arguments))
-    log_rotation.reopen_logs(NodeDirectories(*[tmp_path] * 4))
-    assert sent == expected

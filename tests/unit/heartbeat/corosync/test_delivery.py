@@ -88,8 +88,8 @@ def test_stalled_stream_continues_through_the_group():
     assert group["n1"].core.view == before
 
 
-def test_stalled_stream_to_a_released_node_ends_the_view_without_excluding_a_member(monkeypatch):
-    monkeypatch.setattr("heartbeat.corosync.node.CorosyncNode._fragments_understood", lambda _: False)
+def test_stalled_stream_without_a_fallback_ends_the_view_without_excluding_a_member(monkeypatch):
+    monkeypatch.setattr("heartbeat.session.reliable_delivery.STALL_MS", 10 * DEADTIME_MS)
     group = Group(2)
     group.link(*group)
     before, group.streams_flow = group["n1"].core.view, False

@@ -80,7 +80,7 @@ def test_a_hung_peer_is_excluded_eight_to_nine_intervals_after_its_last_message(
     assert watcher.names == "n1 n2"
 
 
-def test_a_node_keeps_pace_with_a_released_peer_that_sends_every_interval():
+def test_a_node_keeps_pace_with_a_busy_peer_that_sends_every_interval():
     group = staggered(0, 0)
     times = send_times(group, 2 * TOKEN_MS, lambda: group.now % INTERVAL_MS or repeat_status(*group))["n2"]
     assert {later - earlier for earlier, later in pairwise(times)} == {INTERVAL_MS}

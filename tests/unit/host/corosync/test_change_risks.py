@@ -74,8 +74,8 @@ def test_a_device_is_refused_with_an_option_that_excludes_it(cluster, option):
 
 def test_a_join_is_refused_if_the_watchdogs_cannot_follow(cluster):
     Rollout(cluster).change(lambda text: added(text, 5), trial=True)
-    cluster.watchdog = None
-    with pytest.raises(Failure, match="older Pacekeeper versions cannot change the watchdog timeout"):
+    cluster.watchdog = WatchdogNow(10_000, 9460, 10_000, is_wanted=True, is_promised=True)
+    with pytest.raises(Failure, match="but the limit is 10s"):
         Rollout(cluster).change(lambda text: added(text, 5))
     assert cluster.done == []
     Rollout(cluster, force=True).change(lambda text: added(text, 5))

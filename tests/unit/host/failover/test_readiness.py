@@ -76,7 +76,7 @@ PLACEMENTS = {
     "ban": (f"{SITE}location cli-ban-site-on-n2 site -INFINITY n2", "blocked", "'crm resource clear site'"),
     "ping": (f"{SITE}attribute n1 pingd=1\nlocation net site -INFINITY rule pingd not_defined", "blocked", "net"),
     "fail-count": (f"{SITE}attribute n2 fail-count-web=3", "blocked", "'crm resource cleanup web n2'"),
-    "probe": (f"{SITE}history n2 web monitor 5 expected=7", "blocked", "resources.no-failover-node risk"),
+    "probe": (f"{SITE}history n2 web monitor 5 expected=7", "blocked", "resources.no-failover-node WARNING"),
     "quorum": (f"{SITE}node n3 offline", "blocked", "no quorum without n1"),
     "replica": (f"{REPLICA}attribute n2 master-db=100", "ready", "dbs passed the failover checks on n2"),
     "no-score": (REPLICA, "blocked", "db has no promotion score"),
@@ -123,19 +123,19 @@ def listening(address):
 @pytest.mark.parametrize(
     ("nodes", "state", "code"),
     [
-        ({"n1": unmet("certain"), "n2": unmet("certain")}, "blocked", "blocked risk"),
-        ({"n2": unmet("if-different")}, "blocked", "blocked risk"),
-        ({"n1": unmet("if-different"), "n2": unmet("if-different")}, "ready", "ok well"),
-        ({"n2": unmet("not-checked")}, "not-checked", "partly-checked ?"),
-        ({"n2": None}, "not-checked", "not-run ?"),
-        ({"n1": None, "n2": unmet("if-different")}, "not-checked", "not-run ?"),
-        ({f"n{uid}": facts(web=ResourceFacts(uids={"www": uid})) for uid in (1, 2)}, "blocked", "blocked risk"),
-        (listening("0.0.0.0"), "blocked", "blocked risk"),
-        (listening("*"), "blocked", "blocked risk"),
-        (listening("127.0.0.1"), "ready", "ok well"),
-        (listening("::"), "ready", "ok well"),
-        ({"n2": unmet("certain", "f1")}, "blocked", "blocked risk"),
-        ({"n2": unmet("certain", "f2")}, "ready", "ok well"),
+        ({"n1": unmet("certain"), "n2": unmet("certain")}, "blocked", "blocked WARNING"),
+        ({"n2": unmet("if-different")}, "blocked", "blocked WARNING"),
+        ({"n1": unmet("if-different"), "n2": unmet("if-different")}, "ready", "ok OK"),
+        ({"n2": unmet("not-checked")}, "not-checked", "partly-checked NOT CHECKED"),
+        ({"n2": None}, "not-checked", "not-run NOT CHECKED"),
+        ({"n1": None, "n2": unmet("if-different")}, "not-checked", "not-run NOT CHECKED"),
+        ({f"n{uid}": facts(web=ResourceFacts(uids={"www": uid})) for uid in (1, 2)}, "blocked", "blocked WARNING"),
+        (listening("0.0.0.0"), "blocked", "blocked WARNING"),
+        (listening("*"), "blocked", "blocked WARNING"),
+        (listening("127.0.0.1"), "ready", "ok OK"),
+        (listening("::"), "ready", "ok OK"),
+        ({"n2": unmet("certain", "f1")}, "blocked", "blocked WARNING"),
+        ({"n2": unmet("certain", "f2")}, "ready", "ok OK"),
     ],
 )
 def test_the_passive_node_is_compared_with_the_active_node(nodes, state, code):
@@ -148,7 +148,7 @@ def test_the_passive_node_is_compared_with_the_active_node(nodes, state, code):
 def test_a_drifted_node_is_reported_although_another_could_take_over():
     result, lines = assess(f"{SITE}node n3", {"n2": unmet("certain")}, shows_output=True)
     assert (result.ready, result.blocked) == (("n3",), ("n2",))
-    assert "risk   site would fail to start on n2: /x is bad (a secret line)" in lines
+    assert "WARNING      site would fail to start on n2: /x is bad (a secret line)" in lines
 
 
 def test_a_running_replica_can_take_over_although_it_could_not_restart():

@@ -1,19 +1,13 @@
 """Creating and joining a cluster over IPv6."""
 
-from pathlib import Path
-from types import SimpleNamespace
-
 import pytest
 
 from crmsh.levels.framework.command_framework import CommandError
 from crmsh.levels.setup.cluster_join import parse_endpoint
-from host.joining import member_admission
 from host.joining.initial_config import ha_cf
 from host.joining.interface_matching import interface_for, networks, offers, with_interface_names
 from host.joining.join_checks import about_resolving
-from host.joining.messages import Interface, LinkOffer, Machine
-from ipc.files.node_directories import NodeDirectories
-from ipc.tool_error import Failure
+from host.joining.messages import Interface, LinkOffer
 from tests.unit.host.joining.test_first_files import read
 
 IPV4, GLOBAL = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth0", "fd00::1", 64, 1500)
@@ -83,14 +77,3 @@ def test_invitation_address_is_parsed(word: str, place: tuple[str, int]) -> None
 def test_invalid_invitation_address_is_rejected(word: str) -> None:
     with pytest.raises(CommandError, match="expected"):
         parse_endpoint(word)
-
-
-def test_ipv4_only_version_is_rejected_with_a_reason(tmp_path: Path, monkeypatch) -> None:
-    running = SimpleNamespace(state=lambda: SimpleNamespace(members=("n1",)))
-    monkeypatch.setattr(member_admission, "LiveBackend", lambda: SimpleNamespace(client=lambda: running))
-    monkeypatch.setattr(member_admission, "read_copy", lambda _backend: None)
-    side = member_admission.MemberAdmission(NodeDirectories(*[tmp_path] * 4))
-    monkeypatch.setattr(side, "links", lambda: [offer("fd00::1")])
-    monkeypatch.setattr(side, "settled_members", dict)
-    with pytest.raises(Failure, match="has an IPv6 link, but the Pacekeeper version on n2 supports only IPv4"):
-        side.welcome(Machine("n2", "0.1.0", 0, ()), b"")

@@ -157,15 +157,6 @@ def test_concurrent_joins_are_serialised(monkeypatch) -> None:
     assert [type(message) for message in stranger.heard] == [Busy, Welcome, Admitted, Joined]
 
 
-def test_older_version_waits_silently_and_is_rejected_before_its_timeout(monkeypatch) -> None:
-    monkeypatch.setattr("host.joining.inviting_node_session.pause", lambda: None)
-    _, stranger = visited(Cluster(), holders=["the join of n3"])
-    assert [type(message) for message in stranger.heard] == [Welcome]
-    monkeypatch.setattr("host.joining.inviting_node_session.SILENT_WAIT_S", 0)
-    with pytest.raises(Failure, match="the join of n3 is in progress"):
-        visited(Cluster(), holders=["the join of n3"])
-
-
 def test_an_unsafe_join_is_refused_before_anything_is_written() -> None:
     cluster = Cluster(knows=True)
     cluster.is_unsafe = True

@@ -13,7 +13,6 @@ from types import SimpleNamespace
 import pytest
 
 from cib.configuration import nodes, remote_nodes, voters
-from crmd.peer_messages import ABILITIES
 from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import machine_context, member_context
 from host.install.system_files import REMOTE, units
@@ -51,7 +50,7 @@ class Site:
         self.cib, self._listener = root / "cib.xml", listener
         self.port = listener.getsockname()[1]
         self.cib.write_text(TWO_NODES)
-        self.state = SimpleNamespace(dc="alpha", members=("alpha", "beta"), all_know=ABILITIES)
+        self.state = SimpleNamespace(dc="alpha", members=("alpha", "beta"), all_joined=True)
 
     def backend(self) -> FileBackend:
         backend = FileBackend(str(self.cib))
@@ -166,11 +165,9 @@ def test_names_that_are_taken_are_refused(site: Site, name: str, told: str) -> N
         site.side(name).welcome(NEW)
 
 
-def test_earlier_versions_on_either_side_are_refused(site: Site) -> None:
-    with pytest.raises(Failure, match="cannot run as a remote node"):
-        site.side().welcome(Machine("db7", "0", 0, ()))
-    site.state.all_know = ABILITIES[:1]
-    with pytest.raises(Failure, match="does not support remote nodes"):
+def test_the_join_is_refused_while_a_member_is_still_joining(site: Site) -> None:
+    site.state.all_joined = False
+    with pytest.raises(Failure, match="still joining"):
         site.side().welcome(NEW)
 
 

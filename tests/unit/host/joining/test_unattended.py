@@ -112,7 +112,7 @@ def test_encoding_and_blank_lines_do_not_change_a_key(session: ShellSession, tmp
         ("", "is empty"),
         ("x" * 5000, "larger than 4096 bytes"),
         (f"{TOKEN.text}\n{TOKEN.text}", "token:2: unexpected second line"),
-        (f"{TOKEN.text}\0", "token:1: the line contains control"),
+        (f"{TOKEN.text}\a", "token:1: the line contains control"),
         (TOKEN.text[:-1], "token:1: invalid token"),
         (TOKEN.text, "add the inviting node's address"),
     ],

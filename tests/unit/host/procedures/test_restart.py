@@ -13,7 +13,7 @@ THREE = ("n1", "n2", "n3")
 def test_crm_stops_nothing_unless_forced(make_nodes):
     nodes = make_nodes(names=THREE)
     nodes.stop("n3")
-    nodes.on("^env HEARTBEAT_FORCE=1 heartbeat restart$")
+    nodes.on("^heartbeat restart --force$")
     assert "nothing was stopped" in nodes.crm("cluster restart n2").err
     assert not nodes.crm("cluster restart -F n2").failed
     assert nodes.ran("restart") == ["n2"]
