@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ocf.agent import Exit, fail
-from ocf.lib.http_client import PageError, fetch, read_url
+from ocf.lib.http_client import PageError, fetch, read_url, without_credentials
 
 _CLASSES = {"space": r"\s", "digit": r"\d", "alpha": "a-zA-Z", "alnum": "a-zA-Z0-9", "upper": "A-Z", "lower": "a-z",
             "blank": r" \t", "xdigit": "0-9a-fA-F", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
@@ -30,15 +30,16 @@ class Check:
 
         Raise AgentError if the request fails or no line of the page matches the regular expression.
         """
+        shown = without_credentials(self.url)
         try:
             page = fetch(self.url, limit_s, self.user)
         except PageError as error:
-            fail(Exit.GENERIC, f"{self.url}: {error}")
+            fail(Exit.GENERIC, f"{shown}: {error}")
         if not page.good:
-            fail(Exit.GENERIC, f"{self.url} returned HTTP status {page.status}")
+            fail(Exit.GENERIC, f"{shown} returned HTTP status {page.status}")
         wanted = expression(self.match)
         if not any(wanted.search(line) for line in page.text.splitlines()):
-            fail(Exit.GENERIC, f"{self.url} has no line that matches {self.match!r}")
+            fail(Exit.GENERIC, f"{shown} has no line that matches {self.match!r}")
 
 
 def expression(text: str) -> re.Pattern[str]:

@@ -1,27 +1,33 @@
-"""A minimal HTTP and TCP client for monitoring a server on the local node.
+"""HTTP and TCP checks of a server on the local node.
 
-Monitors run frequently, and importing the standard library's client takes longer than the request. This client uses
-HTTP/1.0 (RFC 1945), in which the response ends when the connection closes.
+The standard library's HTTP and TLS modules are imported on first use, because most monitors need neither.
 """
 
 import base64
 import contextlib
 import errno
+import io
 import re
 import socket
-import ssl
+import string
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, urljoin
+
+if TYPE_CHECKING:
+    from http.client import HTTPResponse
 
 _URL = re.compile(r"(https?)://(?:([^@/?#]*)@)?(\[[^\]]+\]|[^:/?#]*)(?::(\d{1,5}))?([/?][^#]*)?(?:#.*)?", re.IGNORECASE)
 _ADDRESS = re.compile(r"(?:(\[[0-9a-f:.]+\]|[\w.-]+):)?(\d{1,5})", re.IGNORECASE | re.ASCII)
-_STATUS = re.compile(rb"HTTP/\d\.\d (\d{3})")
 _PORT_MAX = 65_535
 _PORTS = {"http": 80, "https": 443}
 _PAGE_BYTES = 4 * 1024 * 1024
 _READ_BYTES = 65_536
-_REDIRECTIONS = 5
+_HEADERS_MAX = 10_000
+_REDIRECTS_MAX = 50
+"""The same limit as in curl."""
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 
 
@@ -35,7 +41,6 @@ class Page:
 
     status: int
     text: str
-    location: str = ""
 
     @property
     def good(self) -> bool:
@@ -58,11 +63,17 @@ def read_url(text: str) -> Url:
     """Parse an http or https URL. Raise PageError for anything else."""
     found = _URL.fullmatch(text)
     if found is None or not found[3] or int(found[4] or 0) > _PORT_MAX or any(each.isspace() for each in text):
-        raise PageError(f"{text!r} is not a URL: expected http://HOST[:PORT]/PATH")
+        shown = "the value" if "@" in text else repr(text)  # It may contain a password.
+        raise PageError(f"{shown} is not a URL: expected http://HOST[:PORT]/PATH")
     scheme = found[1].lower()
     path = found[5] or "/"
     port = int(found[4] or _PORTS[scheme])
     return Url(scheme, found[3].strip("[]"), port, path if path.startswith("/") else f"/{path}", found[2] or "")
+
+
+def without_credentials(text: str) -> str:
+    """Remove the user name and password from a URL."""
+    return re.sub(r"(?<=://)[^/?#]*@", "", text, count=1)
 
 
 def read_address(text: str) -> Url:
@@ -88,46 +99,89 @@ def check_port(address: Url, limit_s: float) -> None:
                 raise
 
 
-def fetch(text: str, limit_s: float, user: str = "") -> Page:
+def fetch(text: str, limit_s: float, user: str = "", *, follows_redirects: bool = True) -> Page:
     """Fetch a URL, following redirects within the same host. Raise PageError on failure.
 
     The request is sent from the loopback address, because status pages often accept only that address. This also
     ensures that the response cannot come from another node. `user` has the form NAME:PASSWORD.
     """
+    from http.cookiejar import CookieJar  # noqa: PLC0415
+    from urllib.request import Request  # noqa: PLC0415
+
     deadline = time.monotonic() + limit_s
-    url = read_url(text)
-    for _ in range(_REDIRECTIONS):
-        page = _parse_response(_send_request(url, user or url.user, deadline))
-        if not (300 <= page.status < 400 and page.location):
+    first = read_url(text)
+    cookies = CookieJar()
+    for _ in range(_REDIRECTS_MAX + 1):
+        url = read_url(text)
+        with _translating_errors(url):
+            request = Request(without_credentials(text), headers={"User-Agent": "pacekeeper", "Connection": "close"})
+            if credentials := user or url.user or (first.user if url.port == first.port else ""):
+                request.add_header("Authorization", f"Basic {base64.b64encode(credentials.encode()).decode()}")
+            cookies.add_cookie_header(request)
+            response, page = _get(url, dict(request.header_items()), deadline)
+            cookies.extract_cookies(response, request)
+        if not follows_redirects or not (text := _redirect_target(text, response)):
             return page
-        target = page.location
-        if target.startswith("/"):
-            host = f"[{url.host}]" if ":" in url.host else url.host
-            target = f"{url.scheme}://{host}:{url.port}{target}"
-        following = read_url(target)
-        if following.host != url.host:
-            return page
-        url = following
-    raise PageError(f"too many redirects for {text}")
+    raise PageError(f"port {first.port} of {first.host}: more than {_REDIRECTS_MAX} redirects")
 
 
-def _send_request(url: Url, user: str, deadline: float) -> bytes:
-    """Send a GET request and return the raw response."""
-    host = f"[{url.host}]" if ":" in url.host else url.host
-    head = [f"GET {url.path} HTTP/1.0", f"Host: {host}:{url.port}", "User-Agent: pacekeeper", "Connection: close"]
-    if user:
-        head.append(f"Authorization: Basic {base64.b64encode(user.encode()).decode()}")
-    request = "\r\n".join([*head, "", ""]).encode()
-    with _translating_errors(url), _connection(url, deadline) as connection:
-        connection.sendall(request)
-        data = bytearray()
-        while len(data) < _PAGE_BYTES:
-            connection.settimeout(max(0.001, deadline - time.monotonic()))
-            received = connection.recv(_READ_BYTES)
-            if not received:
-                break
-            data += received
-        return bytes(data)
+def _redirect_target(text: str, response: "HTTPResponse") -> str:
+    """Return the URL to which a response redirects, or "" unless that is an http or https URL of the same host."""
+    location = response.headers.get("Location", "").strip(" \t")
+    if 300 <= response.status < 400 and location:
+        with contextlib.suppress(PageError, ValueError):
+            # The library decodes headers as Latin-1, so this restores the server's bytes.
+            target = urljoin(text, quote(location, string.punctuation, "latin-1"))
+            if read_url(target).host.lower() == read_url(text).host.lower():
+                return target
+    return ""
+
+
+def _get(url: Url, headers: dict[str, str], deadline: float) -> tuple["HTTPResponse", Page]:
+    """Send one GET request. A body that exceeds the size limit or ends early is returned as far as it was read."""
+    import http.client  # noqa: PLC0415
+
+    # The library's own limits, 100 headers of 64 KiB, would reject valid responses. It has no public setting for them.
+    vars(http.client).update(_MAXHEADERS=_HEADERS_MAX, _MAXLINE=_PAGE_BYTES)
+    with _connection(url, deadline) as connection:
+        client = http.client.HTTPConnection(url.host, url.port)
+        client.default_port = _PORTS[url.scheme]
+        client.sock = connection
+        client.request("GET", quote(url.path, string.punctuation, errors="surrogateescape"), headers=headers)
+        response = http.client.HTTPResponse(_BoundedReader(connection, deadline))  # type: ignore[arg-type]
+        body = bytearray()
+        try:
+            response.begin()
+            while response.status < 200:  # The library skips 100 Continue, but no other interim response.
+                response.headers = None  # type: ignore[assignment]
+                response.begin()
+            with contextlib.suppress(http.client.IncompleteRead):
+                while len(body) < _PAGE_BYTES and (received := response.read1(_READ_BYTES)):
+                    body += received
+        except (http.client.HTTPException, ValueError, OverflowError):
+            raise PageError("the response is not valid HTTP") from None
+    return response, Page(response.status, body.decode("utf-8", "replace"))
+
+
+class _BoundedReader(io.RawIOBase):
+    """Limits the duration and size of a whole response. A socket's timeout would start again with each byte."""
+
+    def __init__(self, connection: socket.socket, deadline: float) -> None:
+        self._connection = connection
+        self._deadline = deadline
+        self._bytes_left = 2 * _PAGE_BYTES  # Leaves room for headers and chunk sizes.
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:  # noqa: ANN401 (any writable buffer)
+        _set_timeout(self._connection, self._deadline)
+        count = self._connection.recv_into(buffer) if self._bytes_left > 0 else 0
+        self._bytes_left -= count
+        return count
 
 
 @contextlib.contextmanager
@@ -138,39 +192,38 @@ def _translating_errors(url: Url) -> Iterator[None]:
         raise PageError(f"the request to port {url.port} of {url.host} timed out") from None
     except OSError as error:
         raise PageError(f"port {url.port} of {url.host}: {error.strerror or error}") from None
+    except ValueError:  # Its message may quote a password.
+        raise PageError(f"port {url.port} of {url.host}: the host name or a request header is invalid") from None
 
 
-@contextlib.contextmanager
-def _connection(url: Url, deadline: float) -> Iterator[socket.socket]:
+def _connection(url: Url, deadline: float) -> socket.socket:
     """Connect from the loopback address, trying each address of the host in turn."""
     wrong: OSError = OSError(f"cannot resolve {url.host}")
     for family, _, _, _, address in socket.getaddrinfo(url.host, url.port, type=socket.SOCK_STREAM):
         with socket.socket(family, socket.SOCK_STREAM) as plain:
             try:
-                plain.settimeout(max(0.001, deadline - time.monotonic()))
+                _set_timeout(plain, deadline)
                 plain.bind((_LOOPBACK[family], 0))
                 plain.connect(address)
             except OSError as error:
                 wrong = error
                 continue
-            yield _encrypted(plain) if url.scheme == "https" else plain
-            return
+            _set_timeout(plain, deadline)
+            return _encrypted(plain, url.host) if url.scheme == "https" else plain.dup()
     raise wrong
 
 
-def _encrypted(plain: socket.socket) -> socket.socket:
+def _set_timeout(connection: socket.socket, deadline: float) -> None:
+    if (left_s := deadline - time.monotonic()) <= 0:
+        raise TimeoutError
+    connection.settimeout(left_s)
+
+
+def _encrypted(plain: socket.socket, host: str) -> socket.socket:
+    import ssl  # noqa: PLC0415
+
     # The monitor checks only that the local server responds, so the certificate is not verified.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    return context.wrap_socket(plain)
-
-
-def _parse_response(data: bytes) -> Page:
-    head, _, body = data.partition(b"\r\n\r\n")
-    status = _STATUS.match(head)
-    if status is None:
-        raise PageError("the response is not valid HTTP")
-    fields = [line.partition(":") for line in head.decode("latin-1").split("\r\n")[1:]]
-    location = next((value.strip() for name, _, value in fields if name.lower() == "location"), "")
-    return Page(int(status[1]), body.decode("utf-8", "replace"), location)
+    return context.wrap_socket(plain, server_hostname=host.removesuffix("."))

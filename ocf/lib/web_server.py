@@ -275,7 +275,7 @@ def require_response(call: Call, found: RunningServer, path: str) -> None:
     """Raise AgentError unless the server sends an HTTP response. Any status code is accepted."""
     base = base_url(call, found)
     try:
-        fetch(base + path, PAGE_S)
+        fetch(base + path, PAGE_S, follows_redirects=False)
     except PageError as error:
         fail(Exit.GENERIC, f"{base}{path}: {error}")
 

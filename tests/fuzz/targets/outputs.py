@@ -1,7 +1,9 @@
 """Fuzz targets for parsers of other programs' output."""
 
-from contextlib import suppress
+import io
+from contextlib import nullcontext, suppress
 from datetime import UTC
+from types import SimpleNamespace
 from unittest.mock import patch
 
 from tests.fuzz.target import target, text
@@ -46,7 +48,11 @@ def program_output(data, scratch):
     from ocf import processes
     from ocf.lib import http_client
 
-    with suppress(http_client.PageError), patch.object(http_client, "_send_request", lambda *_: data):
+    def connect(*_):
+        stream = io.BytesIO(data)
+        return nullcontext(SimpleNamespace(sendall=len, settimeout=float, recv_into=stream.readinto))
+
+    with suppress(http_client.PageError), patch.object(http_client, "_connection", connect):
         http_client.fetch("http://localhost/status", 1)
     read_groups(text(data)), processes.read_process(text(data))
     (scratch / "pid").write_bytes(data)
