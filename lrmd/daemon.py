@@ -22,6 +22,7 @@ from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
 from ipc.system.node_name import local_node_name
 from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
+from ipc.system.waiting import wait_for
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
@@ -80,8 +81,8 @@ from lrmd.target_watcher import TargetWatcher
 from lrmd.watch_lines import request_watch_lines, split_watch_lines
 from ocf.lib import process_table
 
-LOCK_ATTEMPTS = 5
-LOCK_INTERVAL_S = 0.05
+LOCK_S = 0.2
+"""How long to wait for lrmd.lock. A supervisor that tests the lock holds it briefly."""
 TICK_S = 1.0
 _CONTAINER_EXITED = "the container has exited"
 
@@ -671,14 +672,15 @@ def take_lock(directories: NodeDirectories) -> IO[str] | None:
     """
     directories.run.mkdir(parents=True, exist_ok=True)
     lock = open(directories.run / "lrmd.lock", "a", encoding="ascii")  # noqa: SIM115
-    for attempt in range(LOCK_ATTEMPTS):
+
+    def is_locked() -> bool:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            break
         except OSError:
-            # A supervisor that tests the lock holds it briefly.
-            time.sleep(LOCK_INTERVAL_S if attempt < LOCK_ATTEMPTS - 1 else 0)
-    else:
+            return False
+        return True
+
+    if not wait_for(is_locked, LOCK_S, 0.05):
         lock.close()
         return None
     lock.truncate(0)

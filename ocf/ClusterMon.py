@@ -6,12 +6,13 @@ It accepts the parameters of Pacemaker's ClusterMon agent.
 import contextlib
 import os
 import pwd
-import subprocess
 import sys
 import time
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
+from ipc.system.programs import run_program
+from ipc.system.waiting import wait_for
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import watch
@@ -20,8 +21,6 @@ from ocf.lib.process_table import ProcessInfo
 from ocf.lib.shell_arguments import split_parameter
 from ocf.processes import Process
 from ocf.state_file import write_state
-
-_POLL_S = 0.1
 
 
 def _page(call: Call) -> str:
@@ -68,12 +67,8 @@ def _launch(call: Call) -> None:
         fail(Exit.ARGS, f"parameter user: there is no user {call.text('user')!r} on this node")
     interval_s = call.number("update") // 1000 or call.number("update")
     options = [*split_parameter(call, "extra_options"), "--output-as=html", f"--output-to={_page(call)}"]
-    done = subprocess.run(
+    done = run_program(
         [tool_path("crm_mon"), "-d", "-i", str(interval_s), *options],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        errors="replace",
         cwd="/",
         env={**os.environ, "HOME": user.pw_dir, "USER": user.pw_name, "LOGNAME": user.pw_name},
         user=user.pw_uid,
@@ -81,8 +76,8 @@ def _launch(call: Call) -> None:
         extra_groups=os.getgrouplist(user.pw_name, user.pw_gid),
         check=False,
     )
-    if done.returncode:
-        fail(Exit.GENERIC, f"crm_mon exited with code {done.returncode}: {done.stderr.strip().partition(chr(10))[0]}")
+    if done.code:
+        fail(Exit.GENERIC, f"crm_mon exited with code {done.code}: {done.errors.strip().partition(chr(10))[0]}")
 
 
 def _start(call: Call) -> Exit:
@@ -93,12 +88,9 @@ def _start(call: Call) -> Exit:
     if pidfile and pidfile.exists() and (not processes.pid_in(pidfile) or processes.writer_of(pidfile)):
         fail(Exit.GENERIC, f"parameter pidfile: {pidfile} belongs to another program. Choose an unused path")
     _launch(call)
-    while not (daemons := _daemons(call)) or _page_version(call) == before:
-        if not daemons or time.monotonic() > deadline:
-            fail(
-                Exit.GENERIC, f"crm_mon did not write {_page(call)}. Its user needs access to the directory and the CIB"
-            )
-        time.sleep(_POLL_S)
+    wait_for(lambda: not _daemons(call) or _page_version(call) != before, deadline - time.monotonic())
+    if not (daemons := _daemons(call)) or _page_version(call) == before:
+        fail(Exit.GENERIC, f"crm_mon did not write {_page(call)}. Its user needs access to the directory and the CIB")
     if pidfile:
         write_state(pidfile, f"{min(daemons, key=lambda each: each.started).pid}\n")
     return Exit.OK

@@ -24,7 +24,8 @@ from ocf.lib import block_devices, call_timeouts
 from ocf.lib.mount_matching import WantedMount, is_surely_other
 from ocf.lib.mount_sources import is_network
 from ocf.lib.mounts import Mount, mounted_at, mounted_below, read_mounts
-from ocf.lib.run_program import SYSTEM_PATH, status_and_output
+from ocf.lib.program_output import run_until_exit
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.lib.system_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
 from ocf.lib.unmounting import Deadlines, Eviction, Unmounting, find_owned_mounts, last_line, moved_directory
 
@@ -396,7 +397,7 @@ def _fsck(call: Call, device: str) -> None:
     if wanted == "no" or (wanted == "auto" and fstype not in _NEEDS_FSCK):
         return
     command = ["fsck", *(["-t", fstype] if fstype else []), "-a", device]
-    if (code := status_and_output(command)[0]) >= _FSCK_FAILED:
+    if (code := run_until_exit(command).code) >= _FSCK_FAILED:
         fail(Exit.GENERIC, f"fsck of {device} failed (exit code {code}). Repair it manually")
 
 
@@ -440,13 +441,13 @@ def _mount_root(call: Call) -> str | None:
 def _mount(call: Call, directory: str) -> None:
     failure = f"{call.text('device')} could not be mounted on {directory}"
     try:
-        code, output = status_and_output(_mount_command(call, directory))
+        done = run_until_exit(_mount_command(call, directory))
     except FileNotFoundError:
         fail(Exit.NOT_INSTALLED, f"{failure}: the command mount is not installed")
-    if code:
+    if done.code:
         fail(
             Exit.GENERIC if _is_supported(call.text("fstype")) else Exit.NOT_INSTALLED,
-            f"{failure}: {last_line(output)}",
+            f"{failure}: {last_line(done.output)}",
         )
 
 

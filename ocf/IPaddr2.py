@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.waiting import wait_for
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
@@ -524,14 +525,10 @@ def _require_link(call: Call, kernel: Kernel, wanted: WantedAddress, interface: 
 
     The result is never "not running". After such a probe, the cluster would start the address on a second node.
     """
-    deadline = time.monotonic() + wait_s
     if interface.has_link or not _needs_link(call, wanted, interface):
         return
-    while not interface.has_link:
-        if time.monotonic() >= deadline:
-            fail(Exit.GENERIC, f"{interface.name} has no link")
-        time.sleep(0.05)
-        interface = kernel.interface(interface.name) or interface
+    if not wait_for(lambda: (kernel.interface(interface.name) or interface).has_link, wait_s, 0.05):
+        fail(Exit.GENERIC, f"{interface.name} has no link")
 
 
 def _needs_link(call: Call, wanted: WantedAddress, interface: KernelInterface) -> bool:
@@ -623,17 +620,16 @@ def _is_held(station: arp.AddressBinding) -> bool:
 
 
 def _wait_for_duplicate_detection(call: Call, kernel: Kernel, wanted: WantedAddress) -> None:
-    deadline = time.monotonic() + _DAD_LIMIT_S
-    while time.monotonic() < deadline:
+    def is_usable() -> bool:
         found = _present(call, kernel, wanted)
         if any(each.duplicate for each in found):
             for each in found:
                 kernel.remove(each)
             fail(Exit.GENERIC, f"{wanted.ip} is in use on this link: duplicate address detection failed")
-        if found and not any(each.tentative for each in found):
-            return
-        time.sleep(0.02)
-    fail(Exit.GENERIC, f"duplicate address detection for {wanted.ip} timed out after {_DAD_LIMIT_S} s")
+        return bool(found) and not any(each.tentative for each in found)
+
+    if not wait_for(is_usable, _DAD_LIMIT_S, 0.02):
+        fail(Exit.GENERIC, f"duplicate address detection for {wanted.ip} timed out after {_DAD_LIMIT_S} s")
 
 
 def _stop(call: Call) -> Exit:

@@ -14,6 +14,7 @@ from typing import Literal, NoReturn
 
 from ipc.text.integer_parsing import is_number
 from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
+from ipc.tool_error import Failure
 
 _DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
 
@@ -247,6 +248,8 @@ class Agent:
             code, reason = error.code, error.reason
         except OSError as error:
             code, reason = Exit.GENERIC, str(error)
+        except Failure as error:  # For example, a program could not be run.
+            code, reason = Exit.GENERIC, ": ".join((error.text, *error.details[:1]))
         prefix = environ.get("OCF_EXIT_REASON_PREFIX") or "ocf-exit-reason:"
         sys.stderr.write(f"{prefix}{reason}\n")
         return code

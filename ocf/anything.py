@@ -13,18 +13,19 @@ import time
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
+from ipc.system.waiting import FOREVER, wait_for
 from ipc.text.integer_parsing import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import process_search, process_table, watch
 from ocf.lib.process_search import Entry
-from ocf.lib.run_program import SYSTEM_PATH, status_and_output
+from ocf.lib.program_output import run_until_exit
+from ocf.lib.run_program import SYSTEM_PATH
 from ocf.processes import Process
 from ocf.state_file import discard_state, head_of, read_state, try_write_state, write_state
 
 _EARLY_EXIT_S = 0.3
 """How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
-_POLL_S = 0.2
 _RESERVE_S = 1.0
 _MARK = "OCF_RESOURCE_INSTANCE"
 """The environment variable that identifies the resource's process and all its descendants."""
@@ -207,12 +208,16 @@ def _complete_start(call: Call, child: "subprocess.Popen[bytes]", began: float) 
         write_state(_pidfile(call), f"{child.pid}\n")
     with contextlib.suppress(subprocess.TimeoutExpired):
         fail(Exit.GENERIC, f"{call.text('binfile')} exited immediately with code {child.wait(_EARLY_EXIT_S)}")
-    while wrong := _hook_fails(call):
-        if child.poll() is not None:
+
+    def is_ready() -> bool:
+        wrong = _hook_fails(call)
+        if wrong and child.poll() is not None:
             fail(Exit.GENERIC, f"{call.text('binfile')} exited with code {child.returncode} during startup")
-        if time.monotonic() - began > call.limit_s - _RESERVE_S:
+        if wrong and time.monotonic() - began > call.limit_s - _RESERVE_S:  # No time is left for another hook.
             fail(Exit.GENERIC, wrong)
-        time.sleep(_POLL_S)
+        return not wrong
+
+    wait_for(is_ready, FOREVER, 0.2)
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
@@ -254,9 +259,9 @@ def _hook_fails(call: Call) -> str:
     hook = call.text("monitor_hook")
     if not hook:
         return ""
-    code, output = status_and_output(["/bin/sh", "-c", hook])
-    said = output.strip().rpartition("\n")[2]
-    return f"monitor_hook failed with code {code}{': ' + said if said else ''}" if code else ""
+    done = run_until_exit(["/bin/sh", "-c", hook])
+    said = done.output.strip().rpartition("\n")[2]
+    return f"monitor_hook failed with code {done.code}{': ' + said if said else ''}" if done.code else ""
 
 
 def _terminate(call: Call, process: Process | None) -> None:

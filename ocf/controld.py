@@ -12,6 +12,7 @@ import sys
 import time
 from pathlib import Path
 
+from ipc.system.waiting import wait_for
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import watch
@@ -22,7 +23,6 @@ from ocf.processes import Process
 
 CONFIGURATION = Path("/sys/kernel/config")
 LOCKSPACES = Path("/sys/kernel/dlm")
-_POLL_S = 0.1
 _TIMEOUT_FRACTION = 0.9
 """The fraction of an action's timeout that is spent waiting. The rest is reserved for reporting a failure."""
 _NO = ("false", "no", "off", "n", "0")
@@ -80,13 +80,17 @@ def _start(call: Call) -> Exit:
         _require_fencing(call)
         _prepare_kernel()
         run([call.text("daemon"), *shlex.split(call.text("args"))], f"cannot start {call.text('daemon')}")
-    while not any(CONFIGURATION.glob("dlm/cluster/comms/*")):  # the daemon registers Corosync's members here
+    wait_for(lambda: _has_members() or not _daemons(call), deadline - time.monotonic())
+    if not _has_members():
         if not _daemons(call):
             fail(Exit.GENERIC, "dlm_controld exited during startup. It needs 'engine corosync'; see the system log")
-        if time.monotonic() > deadline:
-            fail(Exit.GENERIC, "dlm_controld received no membership from Corosync. See 'dlm_tool dump'")
-        time.sleep(_POLL_S)
+        fail(Exit.GENERIC, "dlm_controld received no membership from Corosync. See 'dlm_tool dump'")
     return _monitor(call)
+
+
+def _has_members() -> bool:
+    """Return whether the daemon has registered Corosync's members with the kernel."""
+    return any(CONFIGURATION.glob("dlm/cluster/comms/*"))
 
 
 def _require_fencing(call: Call) -> None:

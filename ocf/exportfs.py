@@ -8,13 +8,13 @@ import ipaddress
 import os
 import re
 import socket
-import subprocess
 import sys
 import time
 from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from ipc.system.programs import ProgramNotFound, run_program
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
@@ -160,13 +160,11 @@ def _exportfs(*arguments: str) -> str:
     The exit status alone is not reliable, because exportfs exits with 0 after some errors.
     """
     try:
-        done = subprocess.run(
-            [_PROGRAM, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
-        )
-    except FileNotFoundError:
+        done = run_program([_PROGRAM, *arguments], check=False)
+    except ProgramNotFound:
         fail_not_installed(f"{_PROGRAM} is not installed", "nfs-kernel-server")
-    lines = [line for line in done.stderr.splitlines() if line.strip() and "No file systems exported" not in line]
-    return lines[-1] if lines else f"exit code {done.returncode}" if done.returncode else ""
+    lines = [line for line in done.errors.splitlines() if line.strip() and "No file systems exported" not in line]
+    return lines[-1] if lines else f"exit code {done.code}" if done.code else ""
 
 
 def _fsid(call: Call, number: int) -> str:

@@ -5,10 +5,10 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 from pathlib import Path
 from signal import SIGHUP
 
+from ipc.system.waiting import FOREVER, wait_for
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import call_timeouts, process_search, watch
@@ -20,7 +20,6 @@ from ocf.state_file import discard_state, head_of, read_state, try_write_state, 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
 """How long a start waits for keepalived to exit. The checker writes its pid before it reads its configuration."""
-_POLL_S = 0.05
 _PIDS = {"--pid": "pid", "--checkers_pid": "checker.pid", "--vrrp_pid": "vrrp.pid", "--bfd_pid": "bfd.pid"}
 _OPTIONAL = ("--vrrp_pid", "--bfd_pid")
 
@@ -109,8 +108,9 @@ def _start(call: Call) -> Exit:
     parent = processes.process(child.pid)
     if parent is not None:
         write_state(_file(call, "state"), processes.text_of(parent))
-        while child.poll() is None and not (_checker(call, parent) and _KERNELS_TABLE.exists()):
-            time.sleep(_POLL_S)
+        wait_for(
+            lambda: child.poll() is not None or (_checker(call, parent) and _KERNELS_TABLE.exists()), FOREVER, 0.05
+        )
     with contextlib.suppress(subprocess.TimeoutExpired):
         _fail_startup(call, program, child.wait(_SETTLE_S))
     return Exit.OK

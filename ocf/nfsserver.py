@@ -13,13 +13,14 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from ipc.system.programs import ProgramError, systemctl
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import nfs_lock_recovery, selinux, watch
 from ocf.lib.missing_packages import fail_not_installed
 from ocf.lib.mounts import mounted_at, read_mounts
 from ocf.lib.nfs_lock_recovery import STATE
-from ocf.lib.run_program import run
+from ocf.lib.run_program import PROGRAM_S, run
 from ocf.lib.system_mounts import boot_devices
 from ocf.state_file import read_state, write_state
 
@@ -60,10 +61,14 @@ def _check_node(_: Call) -> Exit:
     return Exit.OK
 
 
+def _unit_values(name: str, *units: str) -> list[str]:
+    """Return the values of a systemd property for the units that have one."""
+    return systemctl("show", "--value", f"--property={name}", *units, timeout_s=PROGRAM_S).output.split()
+
+
 def _states() -> dict[str, str]:
     """Return the systemd ActiveState of each NFS unit."""
-    said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "cannot query systemd")
-    return dict(zip(_UNITS, said.split(), strict=False))
+    return dict(zip(_UNITS, _unit_values("ActiveState", *_UNITS), strict=False))
 
 
 def _serves() -> bool:
@@ -116,8 +121,7 @@ def _monitor(call: Call) -> Exit:
     if states.get(_TRACKING) == "failed":
         fail(Exit.GENERIC, f"{_TRACKING} has failed")
     if watch.is_recurring_run():
-        command = ["systemctl", "show", "--value", "--property=MainPID", *_required_units(call), _TRACKING]
-        watch.pids(*map(int, filter(str.isdecimal, run(command, "cannot query systemd").split())))
+        watch.pids(*map(int, filter(str.isdecimal, _unit_values("MainPID", *_required_units(call), _TRACKING))))
     return Exit.OK
 
 
@@ -128,7 +132,7 @@ def _required_units(call: Call) -> list[str]:
 def _may_be_restarting(call: Call) -> bool:
     """Return whether no NFS unit has failed, but a required unit is inactive or has a pending job."""
     units = _required_units(call)
-    jobs = run(["systemctl", "show", "--value", "--property=Job", *units], "cannot query systemd").split()
+    jobs = _unit_values("Job", *units)
     states = _states()
     has_failed = any(states.get(unit) == "failed" for unit in (*units, _TRACKING))
     return bool(jobs) or (not has_failed and any(states.get(unit) != "active" for unit in units))
@@ -152,7 +156,7 @@ def _start(call: Call) -> Exit:
         _bind(Path(call.text("nfs_shared_infodir")))
     nfs_lock_recovery.defer_notification()
     _write_drop_ins(call.text("nfs_server_scope"))
-    run(["systemctl", "start", _SERVER], "cannot start the NFS server")
+    systemctl("start", _SERVER, timeout_s=PROGRAM_S)
     if not call.flag("nfs_no_notify"):
         retry = call.text("nfs_smnotify_retry_time")
         options = [*(["-d"] if call.flag("nfs_notify_foreground") else []), *(["-m", retry] if retry else [])]
@@ -203,18 +207,18 @@ def _remove_drop_ins() -> None:
             file.unlink()
         try:
             _reload()
-        except agent.AgentError as error:  # systemd refuses to reload while /run is full, but still stops units
-            sys.stderr.write(f"{error.reason}\n")
+        except ProgramError as error:  # systemd refuses to reload while /run is full, but still stops units
+            sys.stderr.write("".join(f"{line}\n" for line in (error.text, *error.details)))
 
 
 def _reload() -> None:
-    run(["systemctl", "daemon-reload"], "'systemctl daemon-reload' failed")
+    systemctl("daemon-reload", timeout_s=PROGRAM_S)
 
 
 def _stop_units() -> None:
     _remove_drop_ins()
     if busy := [unit for unit, state in _states().items() if state not in ("inactive", "failed")]:
-        run(["systemctl", "stop", *busy], "cannot stop the NFS server")
+        systemctl("stop", *busy, timeout_s=PROGRAM_S)
     if _serves():  # started outside systemd
         run(["rpc.nfsd", "0"], "cannot stop the NFS server")
 

@@ -12,7 +12,8 @@ from pathlib import Path
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import web_server
-from ocf.lib.run_program import run, status_and_output
+from ocf.lib.program_output import run_until_exit
+from ocf.lib.run_program import run
 from ocf.lib.shell_arguments import split_parameter
 from ocf.lib.web_server import PAGE_S, RunningServer, Server, StartCommand, base_url, find_program
 from ocf.page_check import Check, check_url, expression, read_check
@@ -104,7 +105,7 @@ def _run_command(call: Call) -> None:
     command = call.text("external_monitor30_cmd")
     if not command:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 30 needs external_monitor30_cmd")
-    if code := status_and_output(["/bin/sh", "-c", command])[0]:
+    if code := run_until_exit(["/bin/sh", "-c", command]).code:
         fail(Exit.GENERIC, f"external_monitor30_cmd failed with code {code}")
 
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
+from ipc.system.waiting import FOREVER, wait_for
 from ocf import agent
 from ocf.agent import Action, Agent, AgentError, Call, Exit, Handler, Parameter, fail
 from ocf.lib import watch
@@ -18,7 +19,6 @@ from ocf.postgres.sync_rules import Mode
 
 _START_S = 10.0
 """How long a start waits for the server. A longer recovery continues in the background."""
-_START_POLL_S = 0.2
 _UNFINISHED = (State.STARTING, State.INITIALIZING)
 _HANDOVER_S = 5.0
 """How long standbys skip their full check during a switchover. A changed report would abort its transition."""
@@ -38,14 +38,17 @@ def _start(instance: Instance) -> Exit:
         has_declared=old.has_declared, addresses=old.addresses, source=old.source,
     )  # fmt: skip
     deadline = time.monotonic() + min(_START_S, instance.remaining_s / 2)
-    while time.monotonic() < deadline:
-        with suppress(QueryError):
-            report = standby.maintain(instance)
-            # A primary that resumes would have to repeat its recovery.
-            if report is not None and (report.state not in _UNFINISHED or primary.can_resume(instance)):
-                break
-        time.sleep(_START_POLL_S)
+    wait_for(lambda: time.monotonic() >= deadline or _advance_start(instance), FOREVER, 0.2)
     return Exit.OK
+
+
+def _advance_start(instance: Instance) -> bool:
+    """Take the next step of a standby's start, and return whether the start is complete."""
+    with suppress(QueryError):
+        report = standby.maintain(instance)
+        # A primary that resumes would have to repeat its recovery.
+        return report is not None and (report.state not in _UNFINISHED or primary.can_resume(instance))
+    return False
 
 
 def _stop(instance: Instance) -> Exit:

@@ -125,7 +125,7 @@ def _rule_exists(family: str, words: list[str]) -> bool:
     return any(
         re.search(rf" proto ({_PROTOCOL}|keepalived)\b", line)
         and unused.isdisjoint(line.replace("from all", "").split())
-        for line in iproute.ip(family, "-details", "rule", "show", *selectors).stdout.splitlines()
+        for line in iproute.ip(family, "-details", "rule", "show", *selectors).output.splitlines()
     )
 
 
@@ -150,7 +150,7 @@ def _route_exists(family: str, words: list[str]) -> bool:
         selectors += ["table", "local"]
     query = ["protocol", _PROTOCOL, "type", kind, *selectors, "exact", destination]
     # An omitted selector matches any value, but a route with an additional gateway or metric is a different route.
-    for line in iproute.ip(family, "-oneline", "route", "show", *query).stdout.splitlines():
+    for line in iproute.ip(family, "-oneline", "route", "show", *query).output.splitlines():
         rest = line.replace(" metric 1024 ", " ") if family == "-6" else line
         has_other_metric = " metric " in rest and not {"metric", "priority", "preference"} & set(own)
         if not has_other_metric and (" via " not in rest or {"via", "nhid"} & set(words)):
@@ -194,7 +194,7 @@ def _start(call: Call) -> Exit:
 
 def _stop(call: Call) -> Exit:
     for family, kind, _, *words in reversed([*_recorded(call), *filter(_exists, _unrecorded(call))]):
-        said = iproute.ip(family, kind, "delete", *words).stderr
+        said = iproute.ip(family, kind, "delete", *words).errors
         if any(text in said for text in _REFUSED):
             fail(Exit.PERMISSION, f"cannot remove the {kind} {' '.join(words)}: {said.strip()}")
     _state(call).unlink(missing_ok=True)

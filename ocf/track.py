@@ -75,7 +75,7 @@ def _interface(call: Call) -> str:
         return "the link is down"
     if not (version := call.text("ip_version")):
         return ""
-    listing = iproute.ip(f"-{version}", "-oneline", "address", "show", "dev", call.text("interface")).stdout
+    listing = iproute.ip(f"-{version}", "-oneline", "address", "show", "dev", call.text("interface")).output
     own = set(re.findall(r" inet6? ([^\s/]+)", listing)) - set(call.text("virtual_ips").split())
     return "" if own else f"the interface has no IPv{version} address of its own"
 

@@ -53,8 +53,8 @@ def _named_witnesses(call: Call) -> list[Neighbour]:
 
 def _known_neighbours(nic: str) -> list[Neighbour]:
     """Return the gateways on an interface, followed by the hosts in its neighbour cache."""
-    routes = "".join(iproute.ip(family, "route", "show", "dev", nic).stdout for family in ("-4", "-6"))
-    heard = [line for line in iproute.ip("neighbour", "show", "dev", nic).stdout.splitlines() if " lladdr " in line]
+    routes = "".join(iproute.ip(family, "route", "show", "dev", nic).output for family in ("-4", "-6"))
+    heard = [line for line in iproute.ip("neighbour", "show", "dev", nic).output.splitlines() if " lladdr " in line]
     found = [*re.findall(r"via (?:inet6? )?(\S+)", routes), *(line.split()[0] for line in heard)]
     return [ipaddress.ip_address(text) for text in dict.fromkeys(found)][:_NEIGHBOURS_MAX]
 
@@ -198,7 +198,7 @@ def _stop(call: Call) -> Exit:
         with contextlib.suppress(OSError):
             drop_in.unlink()
     changed = read_state(_parent_settings_file(call)) if _NAME.fullmatch(call.text("nic")) else None
-    if changed is not None and f"@{call.text('nic')}:" not in iproute.ip("link", "show", "type", "macvlan").stdout:
+    if changed is not None and f"@{call.text('nic')}:" not in iproute.ip("link", "show", "type", "macvlan").output:
         for name in changed.split():
             with contextlib.suppress(OSError):
                 _setting(call.text("nic"), name).write_text("0", encoding="ascii")

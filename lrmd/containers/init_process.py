@@ -3,10 +3,10 @@
 import contextlib
 import os
 import select
-import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
+from ipc.system.programs import ProgramError, run_program
 from lrmd.saved_state_files import process_start_time
 
 RUNTIMES = ("podman", "docker")
@@ -129,15 +129,15 @@ def _query_runtime(container: str, environment: Mapping[str, str]) -> int:
         raise ContainerStateUnknown(f"{container} is not a {' or '.join(RUNTIMES)} container")
     command = [runtime, "inspect", "--type", "container", "--format", "{{.State.Pid}}", container]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
-    except OSError as error:
-        raise ContainerStateUnknown(f"{runtime}: {error.strerror}") from None
-    if done.returncode == 0 and done.stdout.strip().isdigit():
-        return int(done.stdout)
-    if any(words in done.stderr.lower() for words in ("no such container", "no such object")):
+        done = run_program(command, check=False, env=environment)
+    except ProgramError as error:
+        raise ContainerStateUnknown(error.text) from None
+    if done.code == 0 and done.output.strip().isdigit():
+        return int(done.output)
+    if any(words in done.errors.lower() for words in ("no such container", "no such object")):
         return 0
     raise ContainerStateUnknown(
-        f"{runtime} could not report whether {container} is running: {' '.join(done.stderr.split())[-200:]}"
+        f"{runtime} could not report whether {container} is running: {' '.join(done.errors.split())[-200:]}"
     )
 
 

@@ -7,7 +7,6 @@ Source: systemd-sysv-generator(8); Debian Policy, "Writing the scripts", for scr
 
 import os
 import re
-import subprocess
 from pathlib import Path
 
 from lrmd.classes.agent_class import read_text
@@ -15,6 +14,7 @@ from lrmd.classes.systemd_redirect import DESPITE_MASK, WITHOUT_REDIRECT
 from lrmd.exit_code_mapping import to_ocf
 from lrmd.systemd.unit_states import ScriptStatus
 from ocf.agent import Exit
+from ocf.lib.program_output import run_until_exit
 
 _KNOWS_STATUS = re.compile(r"^[^#\n]*\bstatus\b|/init-d-script\b", re.MULTILINE)
 _MAY_END_EARLY = re.compile(r"\|\|\s*exit 0\b|/init-d-script\b")
@@ -47,18 +47,7 @@ def stop(script: str, *, is_masked: bool) -> bool:
 
 
 def _run(script: str, action: str, is_masked: bool) -> tuple[int, str]:
-    """Run an init script and return its exit code and output.
-
-    The output is captured in a file, because a daemon that the script starts would hold a pipe open.
-    """
-    with open(os.memfd_create("said"), "w+b") as said:
-        ended = subprocess.run(
-            ["/bin/sh", "-c", '"$0" "$1"', script, action],  # The shell also runs scripts without `#!`.
-            env={**os.environ, **(DESPITE_MASK if is_masked else WITHOUT_REDIRECT)},
-            stdin=subprocess.DEVNULL,
-            stdout=said,
-            stderr=said,
-            check=False,
-        )
-        said.seek(0)
-        return ended.returncode, said.read().decode(errors="replace").strip()
+    """Run an init script and return its exit code and output. The shell also runs scripts without `#!`."""
+    environment = {**os.environ, **(DESPITE_MASK if is_masked else WITHOUT_REDIRECT)}
+    done = run_until_exit(["/bin/sh", "-c", '"$0" "$1"', script, action], env=environment)
+    return done.code, done.output.strip()

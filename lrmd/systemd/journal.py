@@ -4,8 +4,9 @@ Source: journalctl(1), systemd.journal-fields(7).
 """
 
 import re
-import subprocess
 from collections.abc import Sequence
+
+from ipc.system.programs import ProgramError, run_program
 
 LINES_MAX = 4
 _LINE_CHARACTERS_MAX = 1000
@@ -30,11 +31,10 @@ def was_stopped_on_request(unit: str) -> bool:
 def _query(*arguments: str) -> str:
     command = ["journalctl", "--quiet", "--no-pager", "--output=cat", *arguments]
     try:
-        subprocess.run(["journalctl", "--sync"], capture_output=True, timeout=_ASKING_S, check=False)
-        printed = subprocess.run(command, capture_output=True, timeout=_ASKING_S, check=False).stdout
-    except (OSError, subprocess.TimeoutExpired):
+        run_program(["journalctl", "--sync"], check=False, timeout_s=_ASKING_S)
+        return run_program(command, check=False, timeout_s=_ASKING_S).output
+    except ProgramError:
         return ""
-    return printed.decode(errors="replace")
 
 
 def summarise(printed: str) -> str:

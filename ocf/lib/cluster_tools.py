@@ -1,10 +1,10 @@
 """Run the cluster's command-line tools from a resource agent."""
 
 import os
-import subprocess
 from pathlib import Path
 
 from ipc import exit_codes
+from ipc.system.programs import ProgramError, ProgramTimeout, run_program
 
 LIMIT_S = 10.0
 """The timeout for one tool invocation, so that a hung tool cannot block the agent's action."""
@@ -37,14 +37,12 @@ def tool_path(name: str) -> str:
 def _run(name: str, arguments: tuple[str, ...]) -> tuple[str | None, str]:
     tool = tool_path(name)
     try:
-        done = subprocess.run(
-            [tool, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=LIMIT_S
-        )
-    except OSError as error:
-        return "", f"{tool}: {error.strerror}"
-    except subprocess.TimeoutExpired:
+        done = run_program([tool, *arguments], check=False, timeout_s=LIMIT_S)
+    except ProgramTimeout:
         return None, f"{tool} timed out after {LIMIT_S:g} s"
-    if done.returncode:
-        output = None if done.returncode in (exit_codes.DISCONNECT, exit_codes.TIMEOUT) else ""
-        return output, f"{tool} failed ({done.returncode}): {done.stderr.strip()}"
-    return done.stdout.strip(), ""
+    except ProgramError as error:
+        return "", error.text
+    if done.code:
+        output = None if done.code in (exit_codes.DISCONNECT, exit_codes.TIMEOUT) else ""
+        return output, f"{tool} failed ({done.code}): {done.errors.strip()}"
+    return done.output.strip(), ""

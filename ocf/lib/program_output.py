@@ -5,13 +5,45 @@ Waiting for end of file would not work, because a daemon that the program starte
 
 import os
 import select
+import signal
 import subprocess
 import time
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import Any
 
+from ipc.system.programs import ProgramResult
+
+_ACTION_S_MAX = 7 * 24 * 3600.0
+"""Leaves the limit to the action's timeout, which may be long enough for checking a large filesystem."""
 _READ_BYTES = 64 * 1024
 _LAST_READS = 16
 """The number of reads after the program exits: enough to drain a pipe, but bounded in case a daemon keeps writing."""
+
+
+def run_until_exit(
+    command: Sequence[str],
+    limit_s: float = _ACTION_S_MAX,
+    most: int = _READ_BYTES,
+    **options: Any,  # noqa: ANN401 (these are Popen's)
+) -> ProgramResult:
+    """Run a program, and return its exit status and combined output. `most` is as in `read_until_exit`.
+
+    A process that the program leaves in the background is not waited for, and can continue to write. Raise OSError if
+    the program cannot be started. On timeout, kill it and raise subprocess.TimeoutExpired.
+    """
+    with subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options
+    ) as process:
+        try:
+            (output,) = read_until_exit(process, b"", limit_s, most)
+        finally:
+            if process.returncode is None:  # The program or the whole operation has timed out.
+                kill = os.killpg if options.get("start_new_session") else os.kill
+                with suppress(ProcessLookupError):
+                    kill(process.pid, signal.SIGKILL)
+            discard_later_output(process)
+    return ProgramResult(process.returncode, output)
 
 
 def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: float, most: int = 0) -> list[bytes]:

@@ -4,14 +4,11 @@ import subprocess
 from collections.abc import Callable, Sequence
 
 from ocf.agent import Exit, fail
-from ocf.lib.program_output import discard_later_output, read_until_exit
+from ocf.lib.program_output import run_until_exit
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_PROGRAM_S = 600.0
+PROGRAM_S = 600.0
 """A fallback timeout for running a program. The action's own timeout normally expires much earlier."""
-_ACTION_S_MAX = 7 * 24 * 3600.0
-"""Leaves the limit to the action's timeout, which may be long enough for checking a large filesystem."""
-_OUTPUT_BYTES = 64 * 1024
 
 
 def run(command: Sequence[str], wrong: str, mark: Callable[[], None] | None = None) -> str:
@@ -19,41 +16,17 @@ def run(command: Sequence[str], wrong: str, mark: Callable[[], None] | None = No
 
     On failure, raise AgentError. Its message consists of the text in `wrong`, followed by the program's error message.
     """
+    environment = {"PATH": SYSTEM_PATH, "LANG": "C"}
     try:
-        process = subprocess.Popen(
-            command,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            env={"PATH": SYSTEM_PATH, "LANG": "C"},
-            cwd="/",
-            preexec_fn=mark,
-        )
+        done = run_until_exit(command, PROGRAM_S, most=0, env=environment, cwd="/", preexec_fn=mark)
+    except subprocess.TimeoutExpired:
+        fail(Exit.GENERIC, f"{wrong}: timed out after {PROGRAM_S:g} s")
     except OSError as error:
-        fail(Exit.NOT_INSTALLED, f"{command[0]}: {error.strerror}")
-    with process:
-        try:
-            text = read_until_exit(process, b"", _PROGRAM_S)[0].decode(errors="replace")
-        except subprocess.TimeoutExpired:
-            process.kill()
-            fail(Exit.GENERIC, f"{wrong}: timed out after {_PROGRAM_S:g} s")
-    code = process.returncode
-    if code:
-        fail(Exit.GENERIC, f"{wrong}: {error_line(text) or f'exit code {code}'}")
-    return text
-
-
-def status_and_output(command: Sequence[str]) -> tuple[int, str]:
-    """Run a program in the agent's environment, and return its exit status and combined output.
-
-    A process that the program leaves in the background is not waited for, and can continue to write.
-    """
-    with subprocess.Popen(
-        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-    ) as process:
-        (output,) = read_until_exit(process, b"", _ACTION_S_MAX, _OUTPUT_BYTES)
-        discard_later_output(process)
-    return process.returncode, output.decode(errors="replace")
+        # Only an error that names the program shows that it is unusable. A probe reads NOT_INSTALLED as stopped.
+        fail(Exit.NOT_INSTALLED if error.filename == command[0] else Exit.GENERIC, f"{command[0]}: {error.strerror}")
+    if done.code:
+        fail(Exit.GENERIC, f"{wrong}: {error_line(done.output) or f'exit code {done.code}'}")
+    return done.output
 
 
 def error_line(text: str) -> str:

@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from ipc.system.waiting import wait_for
 from ocf import processes
 from ocf.agent import Exit, fail
 from ocf.lib import block_devices, call_timeouts
@@ -28,7 +29,6 @@ from ocf.lib.system_mounts import is_mounted_at_boot, is_system_mount
 from ocf.processes import Process
 
 _ROUND_S = 1.0
-_POLL_S = 0.005
 """An unmount must follow the exit of the last process before a supervisor restarts that process."""
 _DELAY_S_MIN = 0.05
 _SERVER_ANSWERS_S = 5.0
@@ -333,10 +333,7 @@ class Unmounting:
         now = time.monotonic()
         delay_s = max(self._eviction.delay_s, _DELAY_S_MIN) if users else _ROUND_S
         deadline = min(now + delay_s, self._limits.kill if now < self._limits.kill else self._limits.end)
-        while time.monotonic() < deadline:
-            time.sleep(_POLL_S)
-            if users and not any(map(processes.lives, users)):
-                return
+        wait_for(lambda: users and not any(map(processes.lives, users)), deadline - now, 0.005)
 
     def _in_use_by(self, busy: BusyMounts, users: list[Process]) -> str:
         names = [describe(each.pid) for each in users[:_NAMED_USERS]]

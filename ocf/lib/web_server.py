@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
+from ipc.system.waiting import FOREVER, wait_for
 from ocf import processes
 from ocf.agent import AgentError, Call, Exit, fail
 from ocf.lib import process_search, process_table, watch
@@ -29,7 +30,6 @@ from ocf.state_file import discard_state, read_state, try_write_state
 _FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
 _MASTER_TITLE = "nginx: master process "
 _NAME_BYTES = 15
-_POLL_S = 0.1
 _PID_FILE_POLL_S = 0.005
 """A server writes its pid file just after its start command returns."""
 _RESERVE_S = 1.0
@@ -155,22 +155,28 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
         # Remove a stale pid file. Apache refuses to start if any process has reused the pid.
         plan.pidfile.unlink(missing_ok=True)
         run(plan.command, "cannot start the web server", process_search.marker(call, server.kind))
-        while (found := _server_from_pidfile(plan.pidfile, os.path.realpath(server.program))) is None:
-            if time.monotonic() > deadline:
-                fail(Exit.GENERIC, f"{server.program} was started but did not write its pid to {plan.pidfile}")
-            time.sleep(_PID_FILE_POLL_S)
-    found = _record_server(call, server, found)
-    while True:
+        program = os.path.realpath(server.program)
+        found = wait_for(
+            lambda: _server_from_pidfile(plan.pidfile, program), deadline - time.monotonic(), _PID_FILE_POLL_S
+        )
+        if found is None:
+            fail(Exit.GENERIC, f"{server.program} was started but did not write its pid to {plan.pidfile}")
+    started = _record_server(call, server, found)
+
+    def is_ready() -> bool:
         try:
-            check(found)
-            _record_logs(call, server, found)
-            return Exit.OK
+            check(started)
         except AgentError as error:
-            if not processes.lives(found.main):
+            if not processes.lives(started.main):
                 fail(Exit.GENERIC, f"{server.program} exited during startup. See its error log")
             if time.monotonic() > deadline or error.code != Exit.GENERIC:
                 raise
-        time.sleep(_POLL_S)
+            return False
+        return True
+
+    wait_for(is_ready, FOREVER)
+    _record_logs(call, server, started)
+    return Exit.OK
 
 
 def stop(call: Call, server: Server) -> Exit:
@@ -245,9 +251,7 @@ def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
             sys.stderr.write(f"cannot reopen the web server's rotated log files: {error.reason}\n")
             return
         processes.send(found.main, signal.SIGUSR1)
-        deadline = time.monotonic() + call.limit_s / 4
-        while not noted <= _logs(found) and time.monotonic() < deadline:
-            time.sleep(_POLL_S)
+        wait_for(lambda: noted <= _logs(found), call.limit_s / 4)
     if _logs(found) != noted:
         _record_logs(call, server, found)
 

@@ -26,8 +26,8 @@ def offer(installation: Installation, *, is_wanted: bool) -> None:
     elif not archive.exists():
         script = 'umask 077; tar -cf "$2.new" -C "$1" . && mv "$2.new" "$2"'
         done = installation.run("/bin/sh", "-c", script, "sh", str(installation.own_config().parent), str(archive))
-        if done.returncode:
-            raise OSError(f"cannot copy the configuration: {done.stderr.strip()}")
+        if done.code:
+            raise OSError(f"cannot copy the configuration: {done.errors.strip()}")
 
 
 def fetch(installation: Installation, queries: Queries, host: str) -> str:
@@ -43,4 +43,4 @@ def fetch(installation: Installation, queries: Queries, host: str) -> str:
         installation.sibling(time.strftime("config-%Y%m%d-%H%M%S")),
     )
     done = installation.run("/bin/sh", "-ec", _UNPACK, "sh", str(directory), str(old), stdin=archive)
-    return (done.stderr.strip() or "unpacking failed") if done.returncode else ""
+    return (done.errors.strip() or "unpacking failed") if done.code else ""

@@ -213,9 +213,9 @@ class ConfigFiles:
         """Return a setting's value according to a file. Raise ValueError with PostgreSQL's error."""
         options = ("-c", f"config_file={config}", "-c", f"data_directory={directory}")
         done = self._installation.run("postgres", "-C", name, "-D", str(directory), *options)
-        if not done.returncode:
-            return done.stdout.strip()
-        error = done.stderr.partition("\n")[0].split(":  ", 1)[-1]
+        if not done.code:
+            return done.output.strip()
+        error = done.errors.partition("\n")[0].split(":  ", 1)[-1]
         if directory != self._installation.pgdata:
             error = error.partition(" in file ")[0]
         elif " line " not in error:  # An invalid value has no line number.

@@ -102,9 +102,9 @@ class DataDirectory:
     def primary_limits(self) -> dict[str, int]:
         """Return the primary's values of the settings that must not be lower on a standby. Raises AgentError."""
         done = self._installation.run("pg_controldata", str(self.path))
-        values = dict(re.findall(r"^(\w+) setting: +(\d+)$", done.stdout, re.MULTILINE))
+        values = dict(re.findall(r"^(\w+) setting: +(\d+)$", done.output, re.MULTILINE))
         if not values.keys() >= set(_CONTROL_LABELS.values()):
-            fail(Exit.GENERIC, f"cannot read the control file of {self.path}: {done.stderr.strip()}")
+            fail(Exit.GENERIC, f"cannot read the control file of {self.path}: {done.errors.strip()}")
         return {name: int(values[label]) for name, label in _CONTROL_LABELS.items()}
 
     def lineage(self) -> int | None:
@@ -167,7 +167,7 @@ class DataDirectory:
     def read_end_of_wal(self, recovering_segment: str) -> int | None:
         """Find the end of the WAL in its files, given the file that recovery has reached. Return None on failure."""
         run, directory, wal = self._installation.run, self.path / "pg_wal", self.wal(0)
-        control = dict(re.findall(r"^(.+?): +(\S+)$", run("pg_controldata", str(self.path)).stdout, re.MULTILINE))
+        control = dict(re.findall(r"^(.+?): +(\S+)$", run("pg_controldata", str(self.path)).output, re.MULTILINE))
         if not (size := int(control.get("Bytes per WAL segment", 0))):
             return None
         checkpoint = parse_lsn(control["Latest checkpoint location"])
@@ -178,7 +178,7 @@ class DataDirectory:
             end += size
         limits = (f"--timeline={wal.end.timeline}", f"--start={format_lsn(start)}", f"--end={format_lsn(end)}")
         match = re.search(
-            r"between \S+ and (\S+):", run("pg_waldump", "--stats", f"--path={directory}", *limits).stdout
+            r"between \S+ and (\S+):", run("pg_waldump", "--stats", f"--path={directory}", *limits).output
         )
         return parse_lsn(match[1]) if match else None
 

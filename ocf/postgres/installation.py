@@ -3,13 +3,13 @@
 import os
 import pwd
 import re
-import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from pathlib import Path
 
 from ipc.files.atomic_write import replace_file
+from ipc.system.programs import ProgramError, ProgramResult, ProgramTimeout, run_program
 from ocf.agent import Call, Exit, fail
 from ocf.lib.run_program import SYSTEM_PATH
 from ocf.state_file import head_of
@@ -54,7 +54,7 @@ class Installation:
 
     def require_supported_version(self) -> int:
         """Return the major version of the server programs. Raise AgentError if the agent cannot use them."""
-        found = re.search(r"\) (\d+)", self.run("postgres", "--version").stdout)
+        found = re.search(r"\) (\d+)", self.run("postgres", "--version").output)
         if found is None:
             fail(Exit.NOT_INSTALLED, f"cannot run {self.bindir}/postgres as user {self.owner.pw_name}")
         if int(found[1]) < OLDEST_VERSION:
@@ -148,33 +148,35 @@ class Installation:
         variables: Mapping[str, str] | None = None,
         groups: Sequence[int] = (),
         limit_s: float = _PROGRAM_S,
-    ) -> "subprocess.CompletedProcess[str]":
-        """Run a PostgreSQL program, or a program with an absolute path. A timeout is returned as a failure."""
+    ) -> ProgramResult:
+        """Run a PostgreSQL program, or a program with an absolute path. A timeout is returned as a failure.
+
+        Raises OSError if the program cannot be started, which callers handle like an unreadable file.
+        """
         owner, command = self.owner, [str(self.bindir / program), *arguments]
         try:
-            return subprocess.run(
+            return run_program(
                 command,
-                input=stdin,
-                capture_output=True,
-                encoding="utf-8",
-                errors="replace",
+                stdin=stdin.encode(errors="replace"),
                 env={"PATH": f"{self.bindir}:{SYSTEM_PATH}", "HOME": owner.pw_dir, **(variables or {})},
                 cwd="/",
                 user=owner.pw_uid,
                 group=owner.pw_gid,
                 extra_groups={owner.pw_gid, *self.local_groups(), *groups},
-                timeout=limit_s,
+                timeout_s=limit_s,
                 check=False,
             )
-        except subprocess.TimeoutExpired:
-            return subprocess.CompletedProcess(command, 1, "", f"{program} timed out after {limit_s:g} s")
+        except ProgramTimeout:
+            return ProgramResult(1, raw_errors=f"{program} timed out after {limit_s:g} s".encode())
+        except ProgramError as error:
+            raise OSError(error.text) from None
 
     def spawn(self, command: Sequence[str], log: Path, variables: Mapping[str, str] | None = None) -> int:
         """Start a program that outlives the action, and return its pid. Raises AgentError."""
         script = 'umask 077; exec 3>>"$0"; setsid "$@" </dev/null >&3 2>&3 3>&- & echo $!'
-        found = self.run("/usr/bin/id", "-G", self.owner.pw_name, limit_s=_GROUP_LOOKUP_S).stdout
+        found = self.run("/usr/bin/id", "-G", self.owner.pw_name, limit_s=_GROUP_LOOKUP_S).output
         groups = [int(each) for each in found.split() if each.isdecimal()]
         done = self.run("/bin/sh", "-c", script, str(log), *command, variables=variables, groups=groups)
-        if done.returncode:
-            fail(Exit.GENERIC, f"cannot start {command[0]}: {done.stderr.strip()}")
-        return int(done.stdout)
+        if done.code:
+            fail(Exit.GENERIC, f"cannot start {command[0]}: {done.errors.strip()}")
+        return int(done.output)

@@ -7,13 +7,14 @@ from typing import NoReturn
 
 from msgspec.structs import replace
 
+from ipc.system.waiting import wait_for
 from ocf.agent import AgentError, Exit, fail
 from ocf.postgres import config_copy, supervision, sync_rules, upkeep
 from ocf.postgres.instance import FULL_CHECK_S, Instance
 from ocf.postgres.promotion_rules import HOLDER_SCORE, NEVER, PRIMARY_SCORE, after_promotion, after_restart
 from ocf.postgres.queries import PrimaryStatus, QueryError
 from ocf.postgres.records import Position, Record, Report, State, slot_name
-from ocf.postgres.server import wait_until
+from ocf.postgres.server import growing_pause
 from ocf.postgres.sync_rules import Mode, SetStandbyNames, Situation, TakeBarrier, WriteRecord
 
 _RECORD_S = 15.0
@@ -117,14 +118,18 @@ def _leave_recovery(instance: Instance, record: Record) -> None:
         if not server.postmaster():
             instance.launch_standby()
         if record.used_timeline > data.timeline():
-            wait_until(lambda: server.recovering_segment() or server.is_ready() or not server.postmaster(), _RECORD_S)
+            wait_for(
+                lambda: server.recovering_segment() or server.is_ready() or not server.postmaster(),
+                _RECORD_S,
+                growing_pause,
+            )
             data.reserve_timelines(record.used_timeline)
         memory.is_promoted, memory.waits_since, memory.role_digest, memory.leaving = True, None, "", {}
         memory.receiver = None
         instance.save()
         instance.config.write_primary_role(sync_rules.standby_names((), Mode(instance.call.text("mode"))))
         server.reload()
-        if not wait_until(has_ended, instance.remaining_s - 1):
+        if not wait_for(has_ended, instance.remaining_s - 1, growing_pause):
             fail(Exit.GENERIC, "PostgreSQL is still replaying WAL. Increase the timeout of the promote operation")
         instance.installation.remove(data.path / "promote")
         if server.postmaster():

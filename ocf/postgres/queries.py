@@ -225,7 +225,7 @@ class Queries:
 
     def is_answering(self) -> bool:
         """Return whether the local server responds at all, if only to reject a connection."""
-        return self._installation.run("pg_isready", "--timeout=10", "-d", self.conninfo()).returncode in (0, 1)
+        return self._installation.run("pg_isready", "--timeout=10", "-d", self.conninfo()).code in (0, 1)
 
     def hba_errors(self) -> list[FileError]:
         """Return the errors in the pg_hba.conf on disk."""
@@ -281,12 +281,12 @@ class Queries:
         for kind in ("off", "database"):
             arguments = ("-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", f"{self.conninfo(host)} replication={kind}")
             done = self._installation.run("psql", *arguments, stdin=sql, variables=variables)
-            if done.returncode != _BAD_CONNECTION or "timeout expired" in done.stderr:
+            if done.code != _BAD_CONNECTION or "timeout expired" in done.errors:
                 break
-        if done.returncode:
-            text = done.stderr.partition("\n")[0].removeprefix("psql: error: ")
-            raise QueryError(text, is_connection_error=done.returncode == _BAD_CONNECTION)
-        return done.stdout.strip()
+        if done.code:
+            text = done.errors.partition("\n")[0].removeprefix("psql: error: ")
+            raise QueryError(text, is_connection_error=done.code == _BAD_CONNECTION)
+        return done.output.strip()
 
 
 def _as_json(query: str) -> str:

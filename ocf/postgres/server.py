@@ -4,9 +4,10 @@ import os
 import re
 import signal
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
+from ipc.system.waiting import wait_for
 from ocf import processes
 from ocf.agent import Exit, fail
 from ocf.lib import process_table
@@ -15,7 +16,6 @@ from ocf.postgres.data_directory import DataDirectory
 from ocf.postgres.installation import Installation
 from ocf.processes import Process
 
-_POLL_S = 0.005
 _LAUNCH_S = 20.0
 _KILL_S = 6.0
 _CONSUMERS_S = 2.0
@@ -24,15 +24,9 @@ _ARCHIVER_S = 3.0
 """How long the archiver may then take for its current file."""
 
 
-def wait_until(condition: Callable[[], object], limit_s: float) -> bool:
-    """Poll a condition, less often as time passes, and return whether it became true in time."""
-    begun = time.monotonic()
-    while not condition():
-        elapsed = time.monotonic() - begun
-        if elapsed >= limit_s:
-            return False
-        time.sleep(min(0.2, max(_POLL_S, elapsed / 20)))
-    return True
+def growing_pause(waited_s: float) -> float:
+    """Return the pause between two polls of the server, which grows with the time waited."""
+    return min(0.2, max(0.005, waited_s / 20))
 
 
 class Server:
@@ -92,7 +86,7 @@ class Server:
 
     def wait_until_ready(self, limit_s: float) -> None:
         """Wait until the server accepts connections or has exited."""
-        wait_until(lambda: self.is_ready() or not self.postmaster(), limit_s)
+        wait_for(lambda: self.is_ready() or not self.postmaster(), limit_s, growing_pause)
 
     def recovering_segment(self) -> str:
         """Return the WAL file that recovery reads or waits for, or "". This needs no connection."""
@@ -119,7 +113,7 @@ class Server:
         command = [str(installation.bindir / "postgres"), "-D", str(installation.pgdata)]
         command += [word for option in options for word in ("-c", option)]
         pid = installation.spawn(command, installation.logfile)
-        wait_until(lambda: self.postmaster() or not processes.process(pid), _LAUNCH_S)
+        wait_for(lambda: self.postmaster() or not processes.process(pid), _LAUNCH_S, growing_pause)
 
     def reload(self) -> None:
         """Make the server read its configuration files."""
@@ -155,8 +149,10 @@ class Server:
         def has_sent_all_wal() -> bool:
             return self._data.has_written_shutdown_checkpoint() and not self._titled("walsender ")
 
-        wait_until(lambda: not processes.lives(postmaster) or has_sent_all_wal(), deadline - time.monotonic())
-        wait_until(lambda: not processes.lives(postmaster), min(_ARCHIVER_S, deadline - time.monotonic()))
+        wait_for(
+            lambda: not processes.lives(postmaster) or has_sent_all_wal(), deadline - time.monotonic(), growing_pause
+        )
+        wait_for(lambda: not processes.lives(postmaster), min(_ARCHIVER_S, deadline - time.monotonic()), growing_pause)
 
     def exit_reason(self) -> str:
         """Describe an unexpected exit, with the fatal error at the end of the log if there is one."""
