@@ -4,11 +4,12 @@ import re
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterable
 from importlib.util import find_spec
 
 from host.install.installed_paths import console_install_command
+from ipc.system.programs import run_program
+from ipc.system.waiting import wait_for
 from lab.namespaces.node import LabError, Node
 
 PORT = 7630
@@ -16,7 +17,6 @@ OPENING = ("crm", "console", "open")
 START_S = 60.0
 NOT_INSTALLED = f"The web console is not installed. To add it, run: {console_install_command()}"
 _KEYS = "/etc/ha.d/remote"
-_POLL_S = 0.2
 
 Call = tuple[list[str], dict[str, str]]
 """A command line with its environment."""
@@ -36,11 +36,8 @@ def address(opening: Call, serving: Callable[[], Call]) -> str:
     if found:
         return found
     _start(serving())
-    deadline = time.monotonic() + START_S
-    while not (found := login_url(opening)):
-        if time.monotonic() > deadline:
-            raise LabError(f"the console did not start within {START_S:g} s")
-        time.sleep(_POLL_S)
+    if not (found := wait_for(lambda: login_url(opening), START_S, 0.2)):
+        raise LabError(f"the console did not start within {START_S:g} s")
     return found
 
 
@@ -91,5 +88,5 @@ def _start(call: Call, *descriptors: int) -> None:
 def login_url(opening: Call) -> str:
     """Return a login URL, or an empty string if the console is not running."""
     command, environment = opening
-    done = subprocess.run(command, env=environment, input="", capture_output=True, text=True, check=False)
-    return re.sub(r"//[^:/]+:", "//localhost:", done.stdout.strip())
+    done = run_program(command, env=environment, check=False)
+    return re.sub(r"//[^:/]+:", "//localhost:", done.output.strip())

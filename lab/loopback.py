@@ -6,7 +6,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -14,6 +13,8 @@ from pathlib import Path
 from heartbeat.command import BIND_VARIABLE
 from ipc.files.node_directories import RUN_VARIABLE, NodeDirectories
 from ipc.system.node_name import store_node_name
+from ipc.system.programs import run_program
+from ipc.system.waiting import wait_for
 from lab.namespaces.node import COMMANDS, LabError
 from ocf.lib import process_table
 
@@ -65,15 +66,17 @@ class LoopbackCluster:
 
     def kill(self, node: str) -> None:
         """Kill all of a node's processes, including its resources. Raises LabError if any survive."""
-        deadline = time.monotonic() + KILL_S_MAX
-        while pids := list(self.processes(node)):
+
+        def kill_all() -> bool:
+            pids = list(self.processes(node))
             # Freeze all processes first, so that none can react to the death of another.
             for number, pid in itertools.product((signal.SIGSTOP, signal.SIGKILL), pids):
                 with suppress(ProcessLookupError):
                     os.kill(pid, number)
-            if time.monotonic() > deadline:
-                raise LabError(f"cannot kill these processes of {node}: {', '.join(map(str, pids))}")
-            time.sleep(0.002)
+            return not pids
+
+        if not wait_for(kill_all, KILL_S_MAX, 0.002):
+            raise LabError(f"cannot kill these processes of {node}: {', '.join(map(str, self.processes(node)))}")
         # /run is empty after a power cut.
         for path in self.directories(node).run.glob("*"):
             if path.is_dir():
@@ -107,17 +110,10 @@ class LoopbackCluster:
 
     def command(self, node: str, *argv: str) -> str:
         """Run a command in a node's environment and return its output."""
-        result = subprocess.run(
-            [str(COMMANDS / argv[0]), *argv[1:]],
-            env=self.environment(node),
-            capture_output=True,
-            text=True,
-            timeout=30,
-            check=False,
-        )
-        if result.returncode != 0:
-            raise LabError(f"{' '.join(argv)} exited with {result.returncode}\n{result.stdout}{result.stderr}")
-        return result.stdout
+        done = run_program([COMMANDS / argv[0], *argv[1:]], check=False, timeout_s=30, env=self.environment(node))
+        if done.code:
+            raise LabError(f"{' '.join(argv)} exited with {done.code}\n{done.output}{done.errors}")
+        return done.output
 
     def log(self, node: str) -> str:
         """Return the contents of a node's log."""

@@ -13,6 +13,7 @@ from heartbeat.config.initial_timeouts import FAST
 from heartbeat.status_query import running_status
 from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import child_command
+from ipc.system.programs import ProgramTimeout, run_program
 from lab.console import Call
 from lab.demo.invocation import CLUSTER_VARIABLE
 from lab.namespaces.lab import AGENTS
@@ -81,15 +82,14 @@ class DemoCluster(ABC):
         """Run a command on a node and return its output."""
         command, environment = self.call(node, argv)
         try:
-            done = subprocess.run(
-                command, env=environment, input=stdin, capture_output=True, text=True, umask=UMASK,
-                timeout=_COMMAND_S_MAX, check=False,
-            )  # fmt: skip
-        except subprocess.TimeoutExpired:
+            done = run_program(
+                command, check=False, timeout_s=_COMMAND_S_MAX, stdin=stdin, env=environment, umask=UMASK
+            )
+        except ProgramTimeout:
             raise LabError(f"{node}: '{shlex.join(argv)}' did not finish within {_COMMAND_S_MAX} s") from None
-        if done.returncode != 0:
-            raise LabError(f"{node}: '{shlex.join(argv)}' exited with {done.returncode}\n{done.stdout}{done.stderr}")
-        return done.stdout
+        if done.code:
+            raise LabError(f"{node}: '{shlex.join(argv)}' exited with {done.code}\n{done.output}{done.errors}")
+        return done.output
 
     def is_running(self, node: str) -> bool:
         """Return whether a node has power and runs the cluster software."""

@@ -12,6 +12,7 @@ from typing import Literal
 
 import msgspec
 
+from ipc.system.programs import ProgramError
 from lab import console
 from lab.demo.cluster import DemoCluster
 from lab.demo.invocation import CLUSTER_VARIABLE, short
@@ -87,7 +88,7 @@ class ControlServer:
             try:
                 with self._busy:
                     reply = self._execute(request)
-            except (LabError, OSError) as error:
+            except (LabError, OSError, ProgramError) as error:
                 reply = Reply(error=str(error))
             connection.sendall(msgspec.json.encode(reply) + b"\n")
 

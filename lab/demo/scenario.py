@@ -7,6 +7,7 @@ from contextlib import closing
 import msgspec
 
 from heartbeat.config.initial_timeouts import PATIENT
+from ipc.system.waiting import wait_for
 from lab.demo.cluster import FENCE_DEVICE, TIMEOUTS, WEB_SERVER, DemoCluster
 from lab.demo.invocation import short
 from lab.outage import Kind, Recording, outage_after
@@ -142,12 +143,12 @@ def _settled_on(node: str) -> Callable[[StatusSample], bool]:
 
 
 def _wait_answering(probe: Recording, since: int, check: Callable[[], None]) -> None:
-    deadline = time.monotonic() + STEP_S_MAX
-    while not probe.answering("page", since):
+    def is_answering() -> bool:
         check()
-        if time.monotonic() > deadline:
-            raise TimeoutError("the resources are started, but the web server is not responding")
-        time.sleep(0.02)
+        return probe.answering("page", since)
+
+    if not wait_for(is_answering, STEP_S_MAX, 0.02):
+        raise TimeoutError("the resources are started, but the web server is not responding")
     time.sleep(SETTLE_MS / 1000)
 
 

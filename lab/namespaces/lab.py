@@ -27,6 +27,8 @@ from types import TracebackType
 import msgspec
 
 from heartbeat.messages import Engine
+from ipc.system import waiting
+from ipc.system.programs import ProgramError, run_program
 from lab import console
 from lab.namespaces import corosync
 from lab.namespaces.diagnostics import collect_diagnostics
@@ -57,12 +59,8 @@ def available() -> str:
     for tool in ("unshare", "nsenter"):
         if shutil.which(tool) is None:
             return f"the command {tool} (package util-linux) is missing"
-    probe = subprocess.run(
-        ["unshare", "--net", "--pid", "--mount", "--uts", "--ipc", "--fork", "true"], capture_output=True, check=False
-    )
-    if probe.returncode != 0:
-        return f"namespaces are not permitted here: {probe.stderr.decode(errors='replace').strip()}"
-    return ""
+    probe = run_program(["unshare", "--net", "--pid", "--mount", "--uts", "--ipc", "--fork", "true"], check=False)
+    return f"namespaces are not permitted here: {probe.problem}" if probe.code else ""
 
 
 class KeptLab(msgspec.Struct, frozen=True):
@@ -286,8 +284,11 @@ class Lab:
         with image.open("wb") as stream:
             stream.truncate(size_mb * 1024 * 1024)
         source = self.shared_directory(content)
-        _checked(["mkfs.ext4", "-q", "-F", "-d", str(source), str(image)])
-        device = _checked(["losetup", "--find", "--show", str(image)]).strip()
+        try:
+            run_program(["mkfs.ext4", "-q", "-F", "-d", source, image])
+            device = run_program(["losetup", "--find", "--show", image]).output.strip()
+        except ProgramError as error:
+            raise LabError(": ".join((error.text, *error.details))) from None
         self.devices.append(device)
         return device
 
@@ -480,8 +481,8 @@ def detach_disks(directory: Path) -> None:
         return
     for image in directory.glob(f"{DISK}*"):
         command = ["losetup", "--noheadings", "--output", "NAME", "--associated", str(image)]
-        for device in subprocess.run(command, capture_output=True, text=True, check=False).stdout.split():
-            subprocess.run(["losetup", "--detach", device], capture_output=True, check=False)
+        for device in run_program(command, check=False).output.split():
+            run_program(["losetup", "--detach", device], check=False)
 
 
 def boottime() -> float:
@@ -500,19 +501,8 @@ def _start_switch(lifeline: Lifeline) -> int:
     )
     lifeline.handed_over()
     own = os.readlink("/proc/self/ns/net")
-    deadline = time.monotonic() + 5
-    while time.monotonic() < deadline and holder.poll() is None:
-        if os.readlink(f"/proc/{holder.pid}/ns/net") != own:
-            return holder.pid
-        time.sleep(0.002)
-    raise LabError("cannot create the network namespace for the lab's switch")
-
-
-def _checked(command: list[str]) -> str:
-    try:
-        result = subprocess.run(command, capture_output=True, text=True, check=False)
-    except FileNotFoundError as error:
-        raise LabError(f"the command {command[0]} is missing") from error
-    if result.returncode != 0:
-        raise LabError(f"{' '.join(command)}: {result.stderr.strip() or result.stdout.strip()}")
-    return result.stdout
+    if not waiting.wait_for(
+        lambda: holder.poll() is None and os.readlink(f"/proc/{holder.pid}/ns/net") != own, 5, 0.002
+    ):
+        raise LabError("cannot create the network namespace for the lab's switch")
+    return holder.pid

@@ -8,7 +8,6 @@ import subprocess
 import sys
 import sysconfig
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO
@@ -17,6 +16,7 @@ import msgspec
 
 from heartbeat.config.cluster_stack import recorded_engine
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.waiting import wait_for
 from lab.namespaces.mounts import HOME, RootPlan
 from lab.namespaces.network import Bridge
 from lab.namespaces.parent_pipe import Lifeline
@@ -171,16 +171,17 @@ class Node:
 
     def _wait_ready(self, holder: "subprocess.Popen[bytes]", readable: int) -> None:
         os.set_blocking(readable, False)
-        deadline = time.monotonic() + HANGS_S
-        said = b""
-        while b"ready" not in said:
-            if holder.poll() is not None or time.monotonic() > deadline:
-                console_text = (self.directory / "console").read_text(errors="replace")[-2000:]
-                raise LabError(f"{self.name} failed to boot:\n{console_text}")
-            try:
-                said += os.read(readable, 64)
-            except BlockingIOError:
-                time.sleep(0.002)
+        said = bytearray()
+
+        def has_booted_or_exited() -> bool:
+            with contextlib.suppress(BlockingIOError):
+                said.extend(os.read(readable, 64))
+            return b"ready" in said or holder.poll() is not None
+
+        wait_for(has_booted_or_exited, HANGS_S, 0.002)
+        if b"ready" not in said:
+            console_text = (self.directory / "console").read_text(errors="replace")[-2000:]
+            raise LabError(f"{self.name} failed to boot:\n{console_text}")
 
     # -- power and faults ------------------------------------------------------------------------------------------
 

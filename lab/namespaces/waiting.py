@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from ipc.system import waiting
 from lab.namespaces.node import HANGS_S, WaitTimeout
 
 POLL_CPU_SHARE = 0.05
@@ -27,15 +28,18 @@ def wait_for(
     With `backs_off`, a slow condition is polled less often, to leave CPU time for the cluster. For a condition that
     needs much CPU time, the pause also grows to a fifth of the time waited so far.
     """
-    start = polled = time.monotonic()
+    start = time.monotonic()
     used = _cpu_seconds()
-    while not (found := condition()):
-        now = time.monotonic()
-        if now - start > timeout_s:
-            raise WaitTimeout(f"timed out after {timeout_s:.0f} s waiting for this condition: {what}")
-        backoff = min((_cpu_seconds() - used) / POLL_CPU_SHARE, (now - start) / 5, BACKOFF_MAX_S)
-        time.sleep(max(pause_s, now - polled, backoff) if backs_off else pause_s)
-        polled, used = time.monotonic(), _cpu_seconds()
+
+    def growing_pause(polled_s: float) -> float:
+        nonlocal used
+        waited_s = time.monotonic() - start
+        before, used = used, _cpu_seconds()
+        backoff = min((used - before) / POLL_CPU_SHARE, waited_s / 5, BACKOFF_MAX_S)
+        return max(pause_s, waited_s - polled_s, backoff)
+
+    if not (found := waiting.wait_for(condition, timeout_s, growing_pause if backs_off else pause_s)):
+        raise WaitTimeout(f"timed out after {timeout_s:.0f} s waiting for this condition: {what}")
     return found
 
 

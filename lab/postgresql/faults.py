@@ -10,9 +10,8 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 
+from ipc.system.waiting import wait_for
 from lab.namespaces.lab import boottime
-from lab.namespaces.node import WaitTimeout
-from lab.namespaces.waiting import wait_for
 from lab.postgresql import machines
 from lab.postgresql.cluster import Database
 from lab.testbed.fault_scheduling import GONE
@@ -182,6 +181,4 @@ def happens(condition: Callable[[], bool], timeout_s: float, pause_s: float = 0.
             return condition()
         return False
 
-    with suppress(WaitTimeout):
-        return wait_for("a reaction", holds, timeout_s, pause_s=pause_s)
-    return False
+    return wait_for(holds, timeout_s, pause_s)

@@ -4,13 +4,13 @@ import os
 import shutil
 import signal
 import stat
-import subprocess
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from ipc.system.programs import run_program
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
 from lab.soak.postgres import PORT
@@ -72,7 +72,7 @@ def take_snapshot(node: Node) -> None:
         node.pause()
         try:
             node.pause()  # Catches the processes that were forked during the first call.
-            subprocess.run(["cp", "-a", "--parents", *_SNAPSHOT_DIRECTORIES, saved], cwd=node.file("/"), check=True)
+            run_program(["cp", "-a", "--parents", *_SNAPSHOT_DIRECTORIES, saved], cwd=node.file("/"))
         finally:
             node.resume()
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 
 from crmd.incidents.records import Outage
+from ipc.system.waiting import wait_for
 from lab.namespaces.lab import boottime
 from lab.namespaces.node import LabError
 from lab.soak.client import PATIENCE_S
@@ -112,10 +113,14 @@ class Soak:
         Writes are checked first, because the cluster appears healthy until a monitor detects a crashed database.
         """
         deadline = time.monotonic() + REST_S
-        while trouble := self._trouble(deadline):
-            if time.monotonic() > deadline:
-                raise NotSettled(trouble)
-            time.sleep(POLL_S)
+        trouble = ""
+
+        def is_at_rest() -> bool:
+            nonlocal trouble
+            return not (trouble := self._trouble(deadline))
+
+        if not wait_for(is_at_rest, REST_S, POLL_S):
+            raise NotSettled(trouble)
         try:
             self._judge.check_logs()
         except NotSettled as error:
@@ -123,13 +128,12 @@ class Soak:
 
     def _trouble(self, deadline: float) -> str:
         since = boottime()
-        while not (rows := self._site.rows()) or rows[-1][1] < since:
-            if time.monotonic() > deadline:
-                return (
-                    "the database has accepted no write for "
-                    f"{boottime() - (rows[-1][1] if rows else self._begun):.0f} s"
-                )
-            time.sleep(LOOK_S)
+
+        def last_write() -> float:
+            return rows[-1][1] if (rows := self._site.rows()) else self._begun
+
+        if not wait_for(lambda: last_write() >= since, deadline - time.monotonic(), LOOK_S):
+            return f"the database has accepted no write for {boottime() - last_write():.0f} s"
         try:
             self._judge.await_resources(max(LOOK_S, deadline - time.monotonic()))
             return self._site.trouble()

@@ -3,10 +3,10 @@
 import io
 import re
 import shutil
-import subprocess
 import tarfile
 from pathlib import Path
 
+from ipc.system.programs import run_program
 from lab.namespaces.node import Node
 
 IMAGE = "localhost/small:1"
@@ -39,7 +39,7 @@ def set_up(node: Node) -> None:
 
 def busybox(scripts: dict[str, str], more: dict[str, bytes] | None = None) -> bytes:
     """Return an image archive that contains BusyBox and the given scripts and files."""
-    applets = subprocess.run(["busybox", "--list"], capture_output=True, text=True, check=True).stdout.split()
+    applets = run_program(["busybox", "--list"]).output.split()
     links = {f"bin/{name}": "busybox" for name in applets if name != "busybox"}
     program = Path(shutil.which("busybox") or "").read_bytes()
     return files(
@@ -49,7 +49,7 @@ def busybox(scripts: dict[str, str], more: dict[str, bytes] | None = None) -> by
 
 def libraries(*programs: str) -> dict[str, bytes]:
     """Return the shared libraries that the programs need, keyed by their paths in an image."""
-    linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout
+    linked = run_program(["ldd", *programs]).output
     return {path[1:]: Path(path).read_bytes() for path in re.findall(r"(/\S+) \(0x", linked)}
 
 

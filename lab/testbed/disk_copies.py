@@ -1,10 +1,10 @@
 """Faults that copy a lab node's disk: a rollback to a snapshot, and a clone that boots beside the original."""
 
 import shutil
-import subprocess
 import tempfile
 from pathlib import Path
 
+from ipc.system.programs import run_program
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
 
@@ -48,4 +48,4 @@ def boot_clone(lab: Lab, name: str, saved: Path) -> Node:
 
 def _copy(source: Path, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["cp", "-a", source, target], check=True)
+    run_program(["cp", "-a", source, target])

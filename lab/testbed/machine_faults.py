@@ -1,12 +1,12 @@
 """The interface and disk faults that the chaos and soak tests share."""
 
 import shutil
-import subprocess
-import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from ipc.system.programs import run_program
+from ipc.system.waiting import wait_for
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE, Node
 from lab.testbed import disk_copies, link_faults
@@ -106,11 +106,9 @@ class MachineFaults:
         """Run a clone for a while. Raises NotSettled if it starts a resource, which the journal could not show."""
         try:
             clone = disk_copies.boot_clone(self._lab, node.name, self._snapshots[node.name])
-            end = time.monotonic() + CLONE_S
-            while time.monotonic() < end:
-                if active := [path.name for path in Path(f"/proc/{clone.pid}/root/run").glob("Logged-*")]:
-                    raise NotSettled(f"the clone of {node.name} has started {', '.join(active)}")
-                time.sleep(0.2)
+            run = Path(f"/proc/{clone.pid}/root/run")
+            if active := wait_for(lambda: [path.name for path in run.glob("Logged-*")], CLONE_S, 0.2):
+                raise NotSettled(f"the clone of {node.name} has started {', '.join(active)}")
         finally:
             self._lab.nodes.pop("clone").kill()
 
@@ -122,4 +120,4 @@ def _mirror(source: Path, target: Path) -> None:
             shutil.rmtree(entry)
         else:
             entry.unlink()
-    subprocess.run(["cp", "-aT", source, target], check=False)  # A running daemon may rename a temporary file.
+    run_program(["cp", "-aT", source, target], check=False)  # A running daemon may rename a temporary file.

@@ -11,6 +11,7 @@ from cib.document import Document
 from cib.errors import CibError
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
+from ipc.system.waiting import wait_for
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from lab.status_recorder import placements
@@ -105,11 +106,16 @@ class RecoveryChecker:
 
     def _await(self, trouble: Callable[[], str], timeout_s: float) -> float:
         begun = time.monotonic()
-        while what := trouble():
-            if time.monotonic() - begun > timeout_s:
-                raise NotSettled(f"the cluster did not recover within {timeout_s:.0f} s: {what}")
-            self._operator()
-            time.sleep(POLL_S)
+        what = ""
+
+        def has_recovered() -> bool:
+            nonlocal what
+            if what := trouble():
+                self._operator()
+            return not what
+
+        if not wait_for(has_recovered, timeout_s, POLL_S):
+            raise NotSettled(f"the cluster did not recover within {timeout_s:.0f} s: {what}")
         return time.monotonic() - begun
 
     def _replicas(self) -> dict[str, NodeReport]:
