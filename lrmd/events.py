@@ -82,7 +82,7 @@ class SavedResource(msgspec.Struct, frozen=True):
     pending: tuple[SavedJob, ...]
     """Queued or running, in order."""
     started: StartParameters | None = None
-    """None if the resource is stopped, and in records from release 0.1.0."""
+    """None if the resource is stopped, or if a probe has found it failed."""
     container: str = ""
 
 

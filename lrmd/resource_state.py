@@ -185,7 +185,7 @@ class ResourceQueue:
         """
         operation = result.operation
         good = is_expected(result)
-        if operation.action != RELOAD_SERVICE:  # A released DC would copy it to the CIB as a change of state.
+        if operation.action != RELOAD_SERVICE:  # A reload of the service does not change the resource's state.
             self.history[(operation.action, operation.interval_ms, good)] = result
         if good and operation.action in CHANGES_STATE:
             for key in [key for key, old in self.history.items() if key[1] and key[2] and old.call_id < result.call_id]:

@@ -254,7 +254,7 @@ def _reject_shared_journal(call: Call) -> None:
 def _eviction(call: Call) -> Eviction:
     """Return how a stop treats the processes that use the filesystem.
 
-    An invalid signal or delay is only reported, because resources that earlier releases started may have one.
+    An invalid signal or delay is only reported, because 1.2 accepts one, and its resources must keep running.
     """
     term, kill = _signals(call, "term_signals", Signals.SIGTERM), _signals(call, "kill_signals", Signals.SIGKILL)
     delay = re.fullmatch(r"([0-9]*\.)?[0-9]+", call.text("signal_delay").removesuffix("s") or "1")

@@ -322,7 +322,7 @@ def _protocol(call: Call) -> int | None:
     if is_number(text) and int(text) < 256:
         return int(text)
     if text and text not in _PROTOCOLS:
-        # Not an error, because resources that earlier releases started may have any value.
+        # Not an error, because 1.2 accepts any value, and its resources must keep running.
         expected = f"a number below 256 or one of {', '.join(_PROTOCOLS)}"
         call.warn(f"ignoring parameter proto: {text!r} is not {expected}")
     return _PROTOCOLS.get(text)
@@ -387,8 +387,9 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 def _adopt(call: Call, wanted: WantedAddress, address: Address) -> bool:
     """Record an address as this resource's own if the cluster has already run it here, and return whether it has.
 
-    Version 0.1.0 neither marked nor recorded its addresses, so only the executor's state identifies them. The result is
-    also stored on disk, because the boot configuration may add such an address again.
+    An address that another agent or an administrator added has no mark and no record. It may begin to look permanent
+    while the cluster runs it, for example when the interface loses its DHCP lease. Only the executor's state then
+    identifies it. The result is also stored on disk, because the boot configuration may add the address again.
     """
     from ipc.files.executor_state import running_parameters  # noqa: PLC0415 - rarely needed, and slow to import
 

@@ -91,7 +91,7 @@ def _has_expected_user(call: Call, entry: Entry) -> bool:
 def _has_launch_environment(call: Call, entry: Entry) -> bool:
     """Return whether the environment shows that the agent started a process that has no `process_search` mark.
 
-    Earlier releases set no such mark, and programs such as su(1) reset it.
+    Programs such as su(1) reset the mark.
     """
     if entry.owner or entry.session != entry.pid or not _has_expected_user(call, entry):
         return False

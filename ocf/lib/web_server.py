@@ -93,7 +93,7 @@ def running(call: Call, server: Server) -> RunningServer | None:
 
 
 def _search(call: Call, server: Server, plan: StartCommand | None) -> RunningServer | None:
-    """Find the main process by its mark, or by its exact command line if it has none, as with earlier releases."""
+    """Find the main process by its mark, or by its exact command line if this agent did not start it."""
     owner = process_search.owner_id(call, server.kind)
     command = " ".join(plan.command[plan.command.index(server.program) :]) if plan else None
     for each in process_search.entries():
@@ -211,8 +211,6 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
         return Exit.NOT_RUNNING
     if not found.base:
         found = _record_server(call, server, found)
-    else:
-        _record_session(call, server, found)  # earlier releases did not record it
     try:
         _check_current_address(call, server, found, check)
     except AgentError:
@@ -344,15 +342,8 @@ def _session_leader(found: RunningServer) -> Process:
 
 
 def _session_state(call: Call, server: Server) -> Path:
-    """Return the file that names the session leader. Earlier releases reject a state file with an additional line."""
+    """Return the file that names the session leader. 1.2 rejects a state file with an additional line."""
     return _state(call, server).with_suffix(".session")
-
-
-def _record_session(call: Call, server: Server, found: RunningServer) -> None:
-    if (leader := _session_leader(found)) != found.main:
-        text = processes.text_of(found.main) + processes.text_of(leader)
-        if read_state(_session_state(call, server)) != text:
-            try_write_state(_session_state(call, server), text)
 
 
 def _recorded_sessions(call: Call, server: Server) -> list[_Session]:
@@ -374,7 +365,8 @@ def _record_server(call: Call, server: Server, found: RunningServer) -> RunningS
         found = replace(found, base=next(iter(_base_urls(found)), "http://127.0.0.1:80"))
     lines = f"{found.pidfile}\n{found.program}\n{found.base}\n"
     try_write_state(_state(call, server), processes.text_of(found.main) + lines)
-    _record_session(call, server, found)
+    if (leader := _session_leader(found)) != found.main:
+        try_write_state(_session_state(call, server), processes.text_of(found.main) + processes.text_of(leader))
     return found
 
 

@@ -176,7 +176,7 @@ class Instance:
     def _includes(self, own: Report, other: Report) -> bool:
         if own.position is None or other.position is None or other.position.lsn > own.position.lsn:
             return False
-        if not other.digest:  # Release 1.1 reports none.
+        if not other.digest:  # That node cannot read its last WAL file.
             return other.position.timeline == own.position.timeline and not other.is_unsupervised
         return self.data.digest(other.position.lsn) == other.digest
 

@@ -68,8 +68,6 @@ class Resource:
         assert (self.do("start"), self.is_active()) == (Exit.OK, True)
 
     def start_with_release(self, source: Path) -> None:
-        if not (source / f"ocf/{self.name}.py").exists():
-            pytest.skip("the release does not have this agent")
         with warm_agents(self.agents.place, source, PRETEND_IPVS if self.name == "ipvs" else "") as old:
             Resource(self.name, self.service, old).start()
 
@@ -107,11 +105,11 @@ def resource(variant: str, tmp_path: Path) -> Iterator[Resource]:
         assert before <= set(place.run(daemons).split()), "a daemon of the machine was terminated"
 
 
-@pytest.fixture(scope="module", params=released.RELEASES, ids=lambda commit: commit[:8])
-def release(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+@pytest.fixture(scope="module")
+def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
     source = tmp_path_factory.mktemp("released")
     try:
-        released.take_out(request.param, source)
+        released.take_out(released.RELEASED, source)
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     return source

@@ -22,18 +22,6 @@ from tests.unit.lrmd.process import script
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root to create namespaces")]
 
-WITHOUT_OWNERSHIP_CHECKS = "aa54cb90"
-"""The last release whose agents did not distinguish their own objects from the machine's."""
-ADDED_SINCE = (
-    "ClusterMon",
-    "HealthCPU",
-    "HealthIOWait",
-    "HealthSMART",
-    "SysInfo",
-    "attribute",
-    "ifspeed",
-    "postgresql",
-)
 BAD_VALUES = (
     "",
     "-1",
@@ -74,7 +62,7 @@ def machine(name, tmp_path) -> Iterator[WarmAgents]:
 def released_source(tmp_path_factory):
     source = tmp_path_factory.mktemp("released")
     try:
-        released.take_out(WITHOUT_OWNERSHIP_CHECKS, source)
+        released.take_out(released.RELEASED, source)
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     return source
@@ -136,9 +124,9 @@ ADDRESSES = [
 ]
 
 
-# ipvs needs a kernel with IPVS to start.
+# To start, ipvs needs a kernel with IPVS, and postgresql needs a cluster.
 @pytest.mark.parametrize(
-    ("name", "changes"), [*((name, "") for name in AGENTS if name not in ("ipvs", "remote", *ADDED_SINCE)), *ADDRESSES]
+    ("name", "changes"), [*((name, "") for name in AGENTS if name not in ("ipvs", "remote", "postgresql")), *ADDRESSES]
 )
 def test_stop_ends_what_a_released_version_started(machine, name, changes, released_source):
     given = parameters(name, changes)
@@ -186,7 +174,7 @@ def test_added_address_is_stopped_even_if_it_looks_permanent(machine, name):
 
 @pytest.mark.parametrize("name", ["IPaddr2"])
 @pytest.mark.parametrize(("ip", "nic"), [("192.0.2.2", "eth0"), ("198.51.100.1", "eth1")])
-def test_address_that_the_previous_version_ran_stays_managed(machine, name, ip, nic, tmp_path):
+def test_address_that_looks_permanent_stays_managed_if_the_cluster_ran_it(machine, name, ip, nic, tmp_path):
     given, saved = {"ip": ip, "nic": nic}, tmp_path / "lrmd/resource-tested"
     saved.parent.mkdir()
 

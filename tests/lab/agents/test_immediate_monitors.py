@@ -11,7 +11,6 @@ from lab.namespaces.waiting import wait_for
 from lab.postgresql.cluster import Database, cluster, missing
 from lab.testbed.single_node import Machine
 from lab.testbed.systemd_node import unavailable
-from tests.lab import released
 from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
@@ -154,20 +153,3 @@ def test_remote_node_opt_out_and_executor_restart():
         assert job.watched_pid() == pid
         site.machine.node.kill_daemon("lrmd")
         assert job.failures_after("kill -KILL $pid") == 1
-
-
-@pytest.mark.long(seconds=30, watches=WATCHES)
-@pytest.mark.parametrize("old", [("node1", "node2"), ("db7",)], ids="+".join)
-def test_released_nodes_monitor_at_the_interval(old, tmp_path):
-    try:
-        commands = released.make(tmp_path, released.RELEASES[3])
-    except released.NotInHistory as error:
-        pytest.skip(f"the released version is not in this checkout's history: {error}")
-    with Lab.create(["node1", "node2"]) as lab, closing((site := RemoteCluster(lab)).cluster):
-        for name in old:
-            lab[name].commands = commands
-        job = job_on_remote_node(site)
-        pid = int(job.shell(job.find_pid))
-        assert not job.watched_pid()
-        site.here("crm -Fw resource meta jobs set immediate-monitor false")
-        assert (int(job.shell(job.find_pid)), fail_count(site.here, "job")) == (pid, 0)
