@@ -53,9 +53,6 @@ ALLOWED = (
         ("lab/agents/test_agent_platforms.py",), "leaves files unlabelled", "a test cannot disable SELinux on the host"
     ),
     AllowedSkip(
-        ("lab/agents/test_agent_lost_state.py",), "the release does not have this agent", "the case does not exist"
-    ),
-    AllowedSkip(
         ("property/cib/test_patches_of_pacemaker.py",), "only Pacemaker 2.1", "Pacemaker 3 cannot write legacy patches"
     ),
     AllowedSkip(("unit/cib/test_catalogue.py",), "the document sets it", "the test's CIB overrides this default"),

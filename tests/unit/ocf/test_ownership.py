@@ -12,6 +12,7 @@ from unittest.mock import MagicMock, Mock
 
 import pytest
 
+from ipc.system.programs import ProgramResult
 from ocf import Dummy, Filesystem, IPaddr2, anything, controld, exportfs, nfsserver, nginx, routing, vmac
 from ocf.agent import AgentError, Call, Exit
 from ocf.lib import iproute, process_search, system_config_files, unmounting, web_server
@@ -121,7 +122,7 @@ def test_mount_of_the_machine_is_kept(write, monkeypatch, directory, device, unm
 
 
 def test_existing_route_is_kept(monkeypatch):
-    monkeypatch.setattr(iproute, "ip", ip := Mock(return_value=Mock(returncode=2, stderr="File exists")))
+    monkeypatch.setattr(iproute, "ip", ip := Mock(return_value=ProgramResult(2, raw_errors=b"File exists")))
     for action in ("start", "stop"):
         assert call(routing.AGENT, action, {"routes": "10.0.0.0/8 dev eth0 proto static"}).code == Exit.OK
     assert [each.args[2] for each in ip.call_args_list] == ["prepend"]

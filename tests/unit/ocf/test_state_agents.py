@@ -84,7 +84,8 @@ def test_missing_or_failing_tool_is_logged_without_failing_the_resource(
     assert (said.code, said.errors.endswith("crm_attribute failed (102): no cluster\n")) == (Exit.OK, True)
     monkeypatch.setenv("HA_SBIN_DIR", str(tmp_path / "nowhere"))
     said = call(Stateful.AGENT, "monitor", parameters)
-    assert (said.code, said.errors.endswith("crm_attribute: No such file or directory\n")) == (Exit.OK, True)
+    assert (said.code, said.errors.endswith(": No such file or directory\n")) == (Exit.OK, True)
+    assert "nowhere/crm_attribute" in said.errors
 
 
 def test_a_stateful_resource_is_promoted_and_demoted(tmp_path: Path, tools: Path) -> None:
