@@ -8,7 +8,7 @@ from lab.sweep.agents import Instance
 from lab.sweep.case import Case
 from lab.sweep.oracle import Harm
 from lab.sweep.setups import PARENT
-from manage.status.display_words import actual_state, shown_service
+from manage.status.display_words import shown_service
 from manage.status.service_status import read_status_with_services
 from pengine.explain.availability_types import Service
 
@@ -40,7 +40,7 @@ def check_rows(case: Case) -> None:
 
 def _contradiction(service: Service, real: dict[str, list[Instance]], *, is_settled: bool) -> str:
     """Describe how a row differs from the instances of each of its primitives, or return an empty string."""
-    actual = actual_state(service)
+    actual = service.actual
     instances = [each for found in real.values() for each in found if is_settled or each.state != "partial"]
     if instances and actual.condition in _INACTIVE:
         return "hides an active service"
