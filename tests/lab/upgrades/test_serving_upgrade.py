@@ -278,6 +278,6 @@ def test_a_cluster_before_release_1_2_must_install_it_first():
         for output in site.everywhere(install):
             assert "is running on node1 and node2" in output
             assert "Do not restart this node" in output
-        assert findings(site, "crm cluster upgrade-check --json") == {("upgrade.unsupported", "wrong")}
+        assert findings(site, "crm --json cluster upgrade-check") == {("upgrade.unsupported", "wrong")}
         assert "Install 1.2 on all machines first" in site.ask("crm cluster rolling-restart --no-downtime -y")
         assert versions(site) == old
