@@ -41,11 +41,6 @@ class Term(msgspec.Struct, frozen=True, order=True):
 
 
 NO_TERM = Term(0, 0, "")
-LEFT_RUNNING = "left-running"
-PRIVATE_ATTRIBUTES = "private-attributes"
-REMOTE_NODES = "remote-nodes"
-DRILLS = "drills"
-TRANSIENT_UTILIZATION = "transient-utilization"
 ABILITIES = (
     "left-running", "fencing-checks", "dampening", "files", "node-numbers", "private-attributes", "errands",
     "remote-nodes", "drills", "waiting-values", "service-reloads", "transient-utilization", "claims", "race-rules",

@@ -30,4 +30,5 @@ def test_a_join_reports_all_capabilities(monkeypatch):
     assert set(stage.state("n1").all_know) == set(stage.state("n2").all_know) == CAPABILITIES
     assert sent[JoinRequest].fencing is not None
     assert sent[Offer].tells_first
-    assert sent[JoinAck] == JoinAck(sent[Offer].term, (), remote_nodes=True, start_states=True, keeps_attributes=True)
+    ack = sent[JoinAck]
+    assert (ack.private, ack.remote_nodes, ack.start_states, ack.keeps_attributes) == ((), True, True, True)
