@@ -56,6 +56,6 @@ def _visible_state(service: Service, recorded: set[str]) -> Service:
         return service
     plain = replace(service, targets=(), awaited=(), connecting=())
     if any(recorded.isdisjoint(part.primitives) for part in service.parts):
-        actual = service.actual and replace(service.actual, condition="unknown")
+        actual = replace(service.actual, condition="unknown")
         return replace(plain, state="unknown", text="is in an unknown state", cause=HIDDEN, since=0, actual=actual)
     return replace(plain, state="down", text="is not running")

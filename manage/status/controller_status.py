@@ -65,12 +65,7 @@ class ControllerStatus:
         blocked = replace(service, cause=f"{name} may still be active elsewhere; see 'crm explain {name}'", targets=())
         if service.is_served:
             return replace(blocked, state="troubled", text=f"runs on {', '.join(service.nodes)}")
-        return replace(
-            blocked,
-            state="down",
-            text="is blocked",
-            actual=service.actual and replace(service.actual, condition="blocked"),
-        )
+        return replace(blocked, state="down", text="is blocked", actual=replace(service.actual, condition="blocked"))
 
 
 def query_controller_status(backend: Backend) -> ControllerStatus | None:

@@ -1,4 +1,4 @@
-"""The words in which all text for people gives a state or a severity. Output for programs has its own keywords."""
+"""The words in which all text gives a state. JSON, metrics and alerts have their own keywords."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from manage.status.health_finding import RISK, WELL, WRONG, Finding
-from pengine.explain.availability_types import ActualState, Condition, Service, State
+from pengine.explain.availability_types import ActualState, Condition, Service
 
 OFF, BUSY = "off", "busy"
 """Additional display levels: OFF for stopped on request or unknown, and BUSY for changing."""
@@ -14,10 +14,6 @@ LEVELS: dict[Condition, str] = {
     "running": WELL, "degraded": RISK, "stopped": OFF, "unknown": RISK,
     "starting": BUSY, "stopping": BUSY, "promoting": BUSY, "demoting": BUSY, "migrating": BUSY,
     "partial": WRONG, "unpromoted": WRONG, "duplicate": WRONG, "failed": WRONG, "blocked": WRONG, "down": WRONG,
-}  # fmt: skip
-_WITHOUT_DETAILS: dict[State, Condition] = {
-    "runs": "running", "troubled": "degraded", "changing": "down", "waits": "down", "down": "down",
-    "unknown": "unknown", "off": "stopped",
 }  # fmt: skip
 
 
@@ -44,7 +40,7 @@ def shown_state(actual: ActualState, *, has_failed: bool = False) -> ShownState:
 
 def shown_service(service: Service, *, has_failed: bool = False) -> ShownState:
     """Return the display of a service's state. A state that the cluster is about to change is not critical."""
-    shown = shown_state(actual_state(service), has_failed=has_failed or service.state == "troubled")
+    shown = shown_state(service.actual, has_failed=has_failed or service.state == "troubled")
     if service.state == "changing" and shown.level != OFF:
         return shown._replace(level=BUSY)
     if service.state in ("down", "waits") and shown.condition == "unknown":
@@ -52,15 +48,6 @@ def shown_service(service: Service, *, has_failed: bool = False) -> ShownState:
     if service.state == "off" and shown.condition in ("running", "degraded", "partial"):
         return shown._replace(level=RISK)
     return shown
-
-
-def actual_state(service: Service) -> ActualState:
-    """Return a service's actual state. The DC of an earlier release reports only the availability."""
-    if service.actual is not None:
-        return service.actual
-    is_stopping = service.state == "off" and not service.is_stop_complete
-    condition = "running" if service.is_served and service.state == "changing" else _WITHOUT_DETAILS[service.state]
-    return ActualState("unknown" if is_stopping or service.awaited else condition, service.nodes)
 
 
 def finding_lines(findings: Sequence[Finding], now: int) -> str:

@@ -19,7 +19,7 @@ def sentence(service: Service, now: int, zone: tzinfo) -> str:
 def _still_active(service: Service) -> str:
     """Name the nodes on which an unavailable service may still be active."""
     actual = service.actual
-    if actual is None or not actual.nodes or service.is_served or service.state == "off":
+    if not actual.nodes or service.is_served or service.state == "off":
         return ""
     return f" ({'last' if actual.condition == 'unknown' else 'active'} on {', '.join(actual.nodes)})"
 

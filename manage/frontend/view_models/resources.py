@@ -14,8 +14,8 @@ from manage.frontend.actions.move_destinations import promoted_nodes
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice as Button
 from manage.frontend.view_models.action_buttons import row_buttons
-from manage.frontend.view_models.released_states import SERVICE_STATES, resource_state
-from manage.status.display_words import BUSY, OFF, ShownState, actual_state, node_names, shown_service, shown_state
+from manage.frontend.view_models.state_keywords import SERVICE_STATES, resource_state
+from manage.status.display_words import BUSY, OFF, ShownState, node_names, shown_service, shown_state
 from manage.status.failures import FailureCount, failure_counts
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, ResourceView
@@ -171,7 +171,7 @@ def service_row(service: Service) -> Row:
     """Return the row of a service. Its resources are listed in place of an agent, so that a search finds them."""
     shown = shown_service(service)
     others = [name for name in names_of(service) if name != service.name]
-    nodes = actual_state(service).nodes
+    nodes = service.actual.nodes
     where = f"{len(nodes)} nodes" if len(nodes) > _NODES_MAX else ", ".join(nodes)
     notes = () if service.state == "runs" else tuple(filter(None, (service.text, service.cause)))
     label = f"service with {', '.join(others)}" if others else ""
@@ -282,5 +282,5 @@ def _notes(view: ResourceView) -> Iterator[str]:
     if view.kind == "clone" and not view.disabled:
         there = {node.name for node in view.running_on()}
         missing = sorted({node.name for node in view.possible_nodes} - there)
-        if there and len(there) < sum(not each.orphaned for each in view.children) and len(missing) <= _NODES_MAX:
+        if there and len(there) < sum(not each.orphaned for each in view.children) and 0 < len(missing) <= _NODES_MAX:
             yield f"not on {listed(missing)}"

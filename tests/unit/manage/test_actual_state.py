@@ -14,6 +14,7 @@ from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import rows, service_rows
 from manage.frontend.view_models.services import service_table
+from manage.frontend.view_models.state_keywords import KEYWORDS
 from manage.status.display_words import LEVELS, finding_lines
 from manage.status.health_finding import UNSEEN, WRONG, Finding
 from manage.status.service_text import sentence
@@ -104,6 +105,34 @@ def test_the_released_values_stay():
 
 
 @pytest.mark.parametrize(
+    ("text", "keyword"),
+    [
+        (CASES["stopped"][0], "Stopped on request"),
+        (group(UP, UP, f"{UP},stop 193 pending"), "Stopping"),
+        (CASES["failed stop"][0], "Blocked"),
+        (CASES["last member stopped"][0], "Started in part"),
+        (CASES["maintenance"][0], "Started"),
+        (CASES["lost node"][0], "Started (UNCLEAN)"),
+        (CASES["banned clone"][0], "Started"),
+        (CASES["failed replica"][0], "Unpromoted, failed"),
+        (CASES["no primary"][0], "Started"),
+        (clone(UP, GONE, GONE), "Started in part"),
+        (group(GONE, GONE, GONE), "Stopped"),
+        (group(UP, UP, UP, extra="history n2 a start 0"), "Started 2 times"),
+        (group(UP, UP, "start 1", extra="option maintenance-mode=true"), "Started, failed"),
+        (group(UP, UP, "start 193 pending", extra="option maintenance-mode=true"), "Starting"),
+    ],
+)
+def test_the_rest_api_keeps_the_keywords_of_1_2(text, keyword):
+    assert rows(snapshot_of(read(text).root).listing)[0].state == keyword
+
+
+def test_a_clone_with_more_instances_than_nodes_has_a_row():
+    (row,) = rows(snapshot_of(read(clone(UP, UP, UP, meta="meta clone-max=4")).root).listing)
+    assert (row.state, row.notes) == ("Started", ())
+
+
+@pytest.mark.parametrize(
     ("case", "ending"), [("middle member stopped", "(active on n1)"), ("maintenance", "(last on n1)")]
 )
 def test_the_sentence_names_the_node_of_an_unavailable_service(case, ending):
@@ -117,6 +146,6 @@ def test_a_line_begins_with_the_severity():
 
 
 @pytest.mark.parametrize("word", get_args(Condition))
-def test_each_state_has_a_level_and_is_defined_in_the_manual(word):
-    assert word in LEVELS
+def test_each_state_has_a_level_and_a_keyword_and_is_defined_in_the_manual(word):
+    assert word in LEVELS.keys() & KEYWORDS.keys()
     assert f"`{word}`" in (Path(__file__).parents[3] / "docs/user/crm-mon.md").read_text()

@@ -1,0 +1,77 @@
+"""Translates the conditions of `pengine.explain.actual_state` into the values of `Row.state` in the REST API."""
+
+from __future__ import annotations
+
+from manage.status.display_words import BUSY, LEVELS, OFF
+from manage.status.health_finding import RISK, WELL, WRONG
+from manage.status.model import ResourceView
+from pengine.explain.actual_state import PENDING
+from pengine.explain.availability_types import Condition, State
+
+SERVICE_STATES: dict[State, str] = {
+    "down": "Down", "waits": "Waiting", "changing": "Changing", "troubled": "Degraded", "unknown": "Unknown",
+    "runs": "Running", "off": "Stopped",
+}  # fmt: skip
+KEYWORDS: dict[Condition, str] = {
+    "running": "{role}", "degraded": "{role}", "unpromoted": "{role}", "partial": "Started in part",
+    "starting": "Starting", "stopping": "Stopping", "promoting": "Promoting", "demoting": "Demoting",
+    "migrating": "Migrating", "duplicate": "{role} {count} times", "failed": "{role}, failed", "blocked": "Blocked",
+    "unknown": "{role} (UNCLEAN)", "down": "Stopped", "stopped": "Stopped on request",
+}  # fmt: skip
+_URGENCY = (WRONG, BUSY, RISK, WELL, OFF)
+_LEVELS = LEVELS | {"unknown": WRONG}
+
+
+def resource_state(view: ResourceView) -> str:
+    """Return a value such as `Started` or `Stopped on request`."""
+    if view.not_run:
+        return "Not run"
+    if view.kind != "group" and view.primitives() and all(each.is_hidden for each in view.primitives()):
+        return "Hidden from you"
+    condition, part = _decisive(view)
+    role = "Started" if view.children and condition == "running" else part.role
+    return KEYWORDS[condition].format(role=role, count=len(part.nodes))
+
+
+def _decisive(view: ResourceView) -> tuple[Condition, ResourceView]:
+    """Return the condition that selects a resource's keyword, and the primitive that is in this condition."""
+    if not view.running_on() and (view.disabled or not view.pending):
+        return "stopped" if view.disabled else "down", view
+    if view.kind == "primitive":
+        return _last_known(view), view
+    if view.kind in ("clone", "bundle"):
+        active = [each for each in view.children if any(node.online for node in each.running_on())]
+        needed = _placeable_instances(view)
+    else:
+        active = [each for each in view.children if each.is_active(everything=True)]
+        needed = len(view.children)
+    if not active or len(active) < needed:
+        return "partial" if active else "down", view
+    return min(map(_decisive, active), key=lambda found: _URGENCY.index(_LEVELS[found[0]]))
+
+
+def _last_known(view: ResourceView) -> Condition:
+    """Return a primitive's condition. Where that is unknown, as in maintenance, return the last recorded one."""
+    condition = view.observed.condition if view.observed is not None else "unknown"
+    if condition == "blocked":
+        return condition
+    if view.pending:
+        return PENDING[view.pending_task]
+    if not any(node.online for node in view.nodes):
+        return "unknown"
+    if condition not in ("unknown", "failed"):
+        return condition
+    if view.nodes[1:]:
+        return "duplicate"
+    return "failed" if view.failed else "running" if view.managed else "degraded"
+
+
+def _placeable_instances(view: ResourceView) -> int:
+    """Return how many instances of a clone or bundle the eligible nodes can run."""
+    configured = sum(bool(each.running_on()) or not each.orphaned for each in view.children)
+    usable = sum(
+        node.online and not (node.standby or node.standby_on_fail or node.pending or node.shutdown)
+        for node in view.possible_nodes
+        if node.name not in view.banned_nodes
+    )
+    return min(configured, usable) if view.possible_nodes else configured
