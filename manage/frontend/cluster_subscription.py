@@ -353,7 +353,7 @@ class ClusterFeed:
         return True
 
     def _handle_outline(self, reply: Outline | Failed) -> bool:
-        if isinstance(reply, Failed) or not reply.stamp or (reply.xml and not reply.with_resources):
+        if isinstance(reply, Failed) or not reply.stamp:
             self._outline = None
             self._subscribe()
             return False

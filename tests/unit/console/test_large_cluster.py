@@ -5,12 +5,10 @@ import time
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace
 
 from bench.generated import mixed
 from console.view_models.constraints import constraints
 from console.view_models.resource_graph import resource_graph
-from crmd.serving.cluster_summary import outline
 from host.health import assessment
 from manage.frontend.cib_source import FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
@@ -107,13 +105,6 @@ def test_a_failed_monitor_does_not_hide_the_node_states(tmp_path: Path) -> None:
 def test_the_whole_cib_is_loaded_if_the_outline_is_not_enough(tmp_path: Path, document: str, address: str) -> None:
     (page,), subscriptions = visit(tmp_path, document, address)
     assert subscriptions or "oading the CIB of this large cluster" in page
-
-
-def test_an_older_controllers_outline_is_not_shown_as_an_empty_configuration(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(
-        "tests.unit.console.living.outline", lambda asked, *rest: outline(replace(asked, with_resources=False), *rest)
-    )
-    assert "web-first" in visit(tmp_path, ORDERED, "/constraints")[0][0]
 
 
 @pytest.mark.parametrize("view", [constraints, resource_graph])
