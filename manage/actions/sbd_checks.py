@@ -23,7 +23,7 @@ from stonith.timeline import power_timeout_for
 FIX = advise("Correct the SBD settings", "crm cluster health", "sbd", "--fix")
 UNWATCHED, UNLISTED, MSGWAIT = "fencing.sbd-unwatched", "fencing.sbd-unlisted", "fencing.sbd-msgwait"
 AGENT_TIMEOUT, FENCING_TIMEOUT = "fencing.sbd-agent-timeout", "fencing.sbd-fencing-timeout"
-TIGHT_TIMEOUT, OLD_DEFAULT = "fencing.sbd-tight-timeout", "fencing.sbd-old-default"
+TIGHT_TIMEOUT = "fencing.sbd-tight-timeout"
 SINGLE_DISK = "fencing.sbd-single-disk"
 MULTIPATH = "fencing.sbd-multipath"
 _PATH_SWITCH_S = 5

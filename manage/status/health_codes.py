@@ -1,6 +1,7 @@
 """The catalogue of the codes of health findings. docs/user/health-codes.md is generated from it.
 
-Scripts match these codes, so never rename or remove one. A code has the form CHECK.RESULT.
+Scripts match these codes, so never rename one. Remove a code only if its problem can no longer occur.
+A code has the form CHECK.RESULT.
 """
 
 from __future__ import annotations
@@ -98,7 +99,6 @@ MEANINGS = {
     "fencing.sbd-not-run": "SBD could not be checked.",
     "fencing.sbd-not-shared": "An SBD device name does not refer to the same disk on all nodes.",
     "fencing.sbd-ok": "sbd watches the fencing disks.",
-    "fencing.sbd-old-default": "On nodes with an earlier version, the SBD agent's default timeout is too short.",
     "fencing.sbd-settings-differ": "An SBD setting differs between the nodes.",
     "fencing.sbd-single-disk": "SBD has only one disk, whose outage resets all nodes.",
     "fencing.sbd-slow": "Unnecessary fencing delays prolong a failover.",
@@ -145,7 +145,6 @@ MEANINGS = {
     "machines.link-silent": "A node receives no heartbeats from a peer on a link.",
     "machines.link-waiting": "The interface, address or host name of a link is unavailable on a node.",
     "machines.no-answer": "A member did not report its state.",
-    "machines.no-ipv6": "A node runs a version that cannot use the IPv6 links.",
     "machines.node-missing": "A node's ha.cf does not list a node that the other nodes' files list.",
     "machines.not-run": "The links, disks, clocks and files of some nodes were not checked.",
     "machines.offline": "`crm cluster check` found that a node is offline.",
@@ -197,7 +196,6 @@ MEANINGS = {
     "surroundings.mounted-at-boot": "/etc/fstab mounts the disk of a `Filesystem` resource at boot.",
     "surroundings.not-enabled": "The cluster's systemd unit is disabled, so a node will not rejoin after a reboot.",
     "surroundings.not-run": "A node did not finish its operating system and network checks.",
-    "surroundings.other": "A node with an earlier version reported a problem without a code.",
     "surroundings.remote-port-blocked": "A remote node answers ping, but not on its port.",
     "surroundings.remote-port-closed": "A remote node refuses connections to its port.",
     "surroundings.run-disk-failed": "Writing to the run directory fails with an I/O error.",

@@ -18,7 +18,7 @@ from manage.status.health_codes import MEANINGS
 
 ROOT = Path(__file__).parents[3]
 RELEASED = Path(__file__).with_name("released_health_codes.txt")
-"""The codes of the releases. Lines may only be added."""
+"""The codes of the last release. Remove a line only if its problem can no longer occur."""
 CODE = re.compile(r"[a-z-]+\.[a-z0-9-]+")
 COMPUTED = {
     "f'notices.{topic.code}'",
