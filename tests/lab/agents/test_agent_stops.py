@@ -22,6 +22,8 @@ from tests.unit.lrmd.process import script
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(os.geteuid() != 0, reason="needs root to create namespaces")]
 
+CANNOT_START = ("ClusterMon", "HealthSMART", "attribute", "ipvs", "postgresql", "remote")
+"""These agents need a cluster, a disk or a kernel with IPVS, which the test machine lacks."""
 BAD_VALUES = (
     "",
     "-1",
@@ -124,9 +126,8 @@ ADDRESSES = [
 ]
 
 
-# To start, ipvs needs a kernel with IPVS, and postgresql needs a cluster.
 @pytest.mark.parametrize(
-    ("name", "changes"), [*((name, "") for name in AGENTS if name not in ("ipvs", "remote", "postgresql")), *ADDRESSES]
+    ("name", "changes"), [*((name, "") for name in AGENTS if name not in CANNOT_START), *ADDRESSES]
 )
 def test_stop_ends_what_a_released_version_started(machine, name, changes, released_source):
     given = parameters(name, changes)
