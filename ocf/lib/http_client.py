@@ -127,7 +127,9 @@ def fetch(text: str, limit_s: float, user: str = "", *, follows_redirects: bool 
 
 def _redirect_target(text: str, response: "HTTPResponse") -> str:
     """Return the URL to which a response redirects, or "" unless that is an http or https URL of the same host."""
-    location = response.headers.get("Location", "").strip(" \t")
+    # The library leaves all headers after a malformed one in the payload. Browsers skip only the malformed one.
+    unparsed = re.findall(r"(?im)^location:([^\r\n]*)", str(response.headers.get_payload()))
+    location = response.headers.get("Location", unparsed[0] if unparsed else "").strip(" \t")
     if 300 <= response.status < 400 and location:
         with contextlib.suppress(PageError, ValueError):
             # The library decodes headers as Latin-1, so this restores the server's bytes.

@@ -86,6 +86,11 @@ def test_a_long_chain_of_all_kinds_of_redirects_is_followed(serve):
     assert fetch(server.url, LIMIT_S).good
 
 
+def test_a_redirect_is_followed_after_a_malformed_header(serve):
+    server = serve(b"HTTP/1.1 302 Found\r\nStatus Code: 302\r\nLocation: /login\r\n\r\n", OK)
+    assert fetch(server.url, LIMIT_S).good
+
+
 def test_a_redirect_returns_its_cookie(serve):
     server = serve(redirect(b"/", headers=b"Set-Cookie: session=1; HttpOnly\r\n"), OK, OK)
     assert fetch(server.url, LIMIT_S).good
