@@ -52,7 +52,7 @@ def test_remote_node_can_join_reboot_rejoin_and_leave() -> None:
         assert site.ask(f"systemctl is-active {UNIT}; ls /etc/ha.d/machines", MACHINE).startswith("inactive\nls: ")
         site.do("nft delete table inet firewall", MACHINE)
 
-        assert "as db7" in site.do(f"{line} 2>&1", MACHINE)
+        assert "this machine is the remote node db7" in site.do(f"{line} 2>&1", MACHINE)
         site.do("crm cluster start", "node2")
         site.wait_online("node1", "node2")
         assert site.do("ls /etc/ha.d/machines", MACHINE).split() == ["ca.pem", "machine.pem"]
