@@ -20,7 +20,7 @@ from manage.common.option_parser import REQUIRED, Option, UsageError
 _ONLY_READ = "the cmap keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
 _UNBLOCK_S = 5
-"""How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
+"""How long to wait for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
 TOOL = Tool(
     "corosync-cmapctl",
     "show the cluster settings as Corosync cmap keys",

@@ -178,9 +178,6 @@ def filter_objects(session: ShellSession, arguments: list[str]) -> None:
     done = run_program(["/bin/sh", "-c", program], check=False, stdin=before.encode())
     if done.code:
         raise CommandError(f"'{program}' failed with exit status {done.code}", tuple(done.errors.splitlines()))
-    try:
-        after = done.raw_output.decode().replace("\r\n", "\n")
-    except UnicodeDecodeError:
-        raise CommandError(f"the output of '{program}' is not valid UTF-8") from None
+    after = text_of(done.raw_output, f"the output of '{program}'")
     if after != before:
         _apply_edited_text(session, terms, after)

@@ -172,7 +172,7 @@ def test_filter_can_reorder_members(cib: Path) -> None:
 def test_filter_output_that_is_not_utf_8_changes_nothing(cib: Path) -> None:
     before = cib.read_text()
     ran = run(cib, "configure filter 'tr 2 \\\\351' vip")
-    assert "is not valid UTF-8" in ran.err
+    assert "encoding is not UTF-8" in ran.err
     assert cib.read_text() == before
 
 
