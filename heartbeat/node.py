@@ -201,7 +201,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return self._detector.hears
 
     @property
-    def crash_announcements_supported(self) -> bool:
+    def has_seen_peer(self) -> bool:
         """Whether this incarnation has seen a peer, which a crash announcement could reach."""
         return self._detector.has_seen_peer
 

@@ -209,9 +209,7 @@ class HeartbeatDaemon(BaseDaemon[Event, SendDatagram | AskArbiter]):
             self._watch.catch_up()  # a peer's heartbeat may be waiting in the socket
 
     def _update_crash_announcer(self, now: Milliseconds) -> None:
-        self._crash_announcer.refresh(
-            self._place.name, self._watch.links, now, has_peers=self._node.crash_announcements_supported
-        )
+        self._crash_announcer.refresh(self._place.name, self._watch.links, now, has_peers=self._node.has_seen_peer)
 
     def _echo_peers(self) -> tuple[str, ...]:
         return tuple(peer.name for peer in self._node.hears)

@@ -69,8 +69,8 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
         self.later(PING_MS, self._ping)
 
     def die(self, reason: str) -> None:
-        """End the process. After a crash, start the crash announcements if the peers support them."""
-        if self.alive and not self._left and self._incarnation is not None and self.core.crash_announcements_supported:
+        """End the process. After a crash, start the crash announcements if the node has seen a peer."""
+        if self.alive and not self._left and self._incarnation is not None and self.core.has_seen_peer:
             SimulatedCrashAnnouncer(self.machine, self._incarnation, self._to_all)
         super().die(reason)
 

@@ -168,11 +168,11 @@ def test_regenerated_announcements_use_new_sequence_numbers() -> None:
 def test_announcements_are_prepared_once_a_peer_was_seen() -> None:
     bench = Bench()
     bench.live()
-    assert not bench.node.crash_announcements_supported
+    assert not bench.node.has_seen_peer
     (beat,) = heartbeats(bench.give(TimerFired("heartbeat.next")))
     assert beat.understands >= 5, "release 1.2 requires this level for all of its packet types"
     bench.receive(msgspec.structs.replace(beat, sender=B, sequence=9))
-    assert bench.node.crash_announcements_supported
+    assert bench.node.has_seen_peer
 
 
 def test_announcement_stays_valid_for_two_intervals() -> None:
