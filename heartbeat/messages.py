@@ -129,7 +129,7 @@ class Welcome(msgspec.Struct, frozen=True, tag=True):
     emptying: tuple[str, ...] = ()
     """The nodes that are stopping their resources after a crash; see `NodesEmptying`."""
     takes_files: bool = False
-    """Whether the daemon supports `TakeFiles`."""
+    """Always True. A controller of release 1.2 sends `TakeFiles` only then."""
     lost: tuple[str, ...] = ()
     """The nodes outside the view that may still be running resources."""
     lost_at: Milliseconds = Milliseconds(0)
