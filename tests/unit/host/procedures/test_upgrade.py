@@ -122,12 +122,12 @@ def test_a_finding_prevents_the_restart(cluster, mode):
     assert (nodes.resume().state, nodes.restarted) == ("finished", ["n2"])
 
 
-def test_a_check_that_crashes_is_no_pass_but_an_older_package_only_warns(pinned):
+def test_a_check_that_crashes_or_is_missing_is_no_pass(pinned):
     pinned.on("^upgrade-check", (1, "ImportError"), node="n2")
     assert "could not be run on n2: ImportError" in pinned.fails(f"{COMMAND} --no-downtime")
     pinned.on("^upgrade-check", (64, "unknown command"), node="n2")
     assert "not ready" in pinned.fails("cluster upgrade-check")
-    assert "n2 has no upgrade check" in pinned.succeeds(f"{COMMAND} --no-downtime").err
+    assert "could not be run on n2: unknown command" in pinned.fails(f"{COMMAND} --no-downtime")
 
 
 def test_a_service_that_needs_a_transient_attribute_keeps_running(cluster):
