@@ -10,6 +10,7 @@ from heartbeat.file_changes import ReloadResult
 from heartbeat.ip_addresses import is_ipv6, is_link_local
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
 from ipc.system.linux_distribution import this_family
+from ipc.version import is_unsupported
 from manage.common.durations import human_duration
 
 CLOCKS_MS_MAX = 2000
@@ -42,11 +43,14 @@ def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[s
 
 
 def about_versions(new: Machine, old: Machine) -> Iterator[Finding]:
-    """Warn if the joining node runs a different Pacekeeper version from the inviting node.
+    """Warn if the joining node runs another version than the inviting node, and refuse a release before 1.2.
 
-    Different versions work together, but should be mixed only during a rolling upgrade.
+    Supported versions work together, but should be mixed only during a rolling upgrade.
     """
-    if new.version != old.version:
+    if is_unsupported(old.version):
+        text = f"{old.name} runs version {old.version}, with which version {new.version} cannot form a cluster"
+        yield Finding(text, "upgrade the cluster to 1.2 first; see 'crm help manual upgrade'")
+    elif new.version != old.version:
         text = f"{new.name} runs version {new.version}, but {old.name} runs {old.version} (the versions are compatible)"
         yield Finding(text, "upgrade the older node when convenient; see 'crm help manual upgrade'", refuses=False)
 

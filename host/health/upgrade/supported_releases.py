@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from cib.document import Document
 from crmd.client import Client
 from crmd.request_origin import one_line
 from host.health.node_inspection import inspectable_nodes, versions_by_node
+from ipc.version import is_unsupported
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import WRONG, Finding
 from manage.status.queries import active_nodes
 from manage.status.stopped_resources import listed
-
-_TOO_OLD = re.compile(r"$|0\.|1\.[01]\.")
-"""Remote nodes and arbiters before release 1.2 report an empty version."""
 
 
 def about_unsupported_releases(client: Client, document: Document, member: str) -> Iterator[Finding]:
     """Report the machines that run a release before 1.2. Raises ClientError."""
     too_old: dict[str, list[str]] = {}
     for machine, version in _running_versions(client, document, member).items():
-        if _TOO_OLD.match(version):
+        if is_unsupported(version):
             too_old.setdefault(one_line(version, 100) or "1.1 or older", []).append(machine)
     for version, machines in too_old.items():
         yield Finding.of(

@@ -265,10 +265,12 @@ def test_the_check_names_a_stored_level_and_a_node_that_would_not_start():
 
 
 @pytest.mark.long(seconds=90, watches=WATCHED)
-def test_a_cluster_before_release_1_2_must_install_it_first():
-    with machines() as site:
+@pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
+def test_a_cluster_before_release_1_2_must_install_it_first(engine):
+    with machines(packages=["corosync"] if engine == "corosync" else []) as site:
+        site.everywhere("systemctl disable --now corosync" if engine == "corosync" else "true")
         site.install(package=debian_package.of_release(RELEASE_1_1))
-        site.form()
+        site.form(engine=engine)
         old, install = versions(site), installation(site, debian_package.current())
         assert "Install 1.2 on all machines first" in site.ask(install)
         assert "1.1.0" in site.do("pacekeeper --version")
@@ -281,3 +283,8 @@ def test_a_cluster_before_release_1_2_must_install_it_first():
         assert findings(site, "crm --json cluster upgrade-check") == {("upgrade.unsupported", "wrong")}
         assert "Install 1.2 on all machines first" in site.ask("crm cluster rolling-restart --no-downtime -y")
         assert versions(site) == old
+
+        site.ask("heartbeat stop; heartbeat start", "node2")
+        site.says("cat /var/log/pacekeeper/ha-log", "node1 runs a release before 1.2", on="node2")
+        assert "Online: [ node1 ]" in site.do("crm_mon -1")
+        assert site.lab.fencings == []

@@ -71,3 +71,8 @@ def test_an_mtu_that_the_network_does_not_carry() -> None:
 def test_names_that_differ_in_case_alone() -> None:
     assert same_but_for_case(["n1", "N2"], "n2") == "N2"
     assert same_but_for_case(["n1", "n2"], "n2") == ""
+
+
+def test_a_cluster_before_release_1_2_is_not_joined() -> None:
+    (finding,) = about_versions(NEW, msgspec.structs.replace(OLD, version="1.1.0-e4d20ff0"))
+    assert finding.refuses
