@@ -22,7 +22,7 @@ FOR_OTHERS = {"INVALID", "padding", "joined_at", "vip_ms", "write_kept"}
 
 The demo's JSON keys and the methods of `Lab` are released interfaces.
 """
-FOR_RELEASED_NODES = {"can_wait", "examines_files", "knows_ipv6", "knows_remote", "knows_sbd"}
+FOR_RELEASED_NODES = {"can_wait", "examines_files", "knows_ipv6", "knows_remote", "knows_sbd", "takes_files"}
 """Fields of messages that only the nodes of release 1.2 read."""
 
 
