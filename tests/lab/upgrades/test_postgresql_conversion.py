@@ -1,4 +1,7 @@
-"""A database of release 1.1.0 works in a mixed cluster, and converts without a clone or a restart of its primary."""
+"""A database of release 1.1.0 converts without a clone or a restart of its primary.
+
+A server that 1.1 started can still be running after the upgrades to 1.2 and to this version.
+"""
 
 from contextlib import closing
 
@@ -16,12 +19,6 @@ pytestmark = [
 ]
 
 
-def upgrade(node):
-    node.stop()
-    node.commands = COMMANDS
-    node.start()
-
-
 def test_a_database_of_release_1_1_converts_in_place(tmp_path):
     try:
         commands = released.make(tmp_path, released.RELEASE_1_1)
@@ -31,15 +28,13 @@ def test_a_database_of_release_1_1_converts_in_place(tmp_path):
         query = database.clients.query
         database.create(settings="work_mem=9MB")
         database.wait_until_redundant()
-        upgrade(lab["node2"])
-        for primary, target in (("node1", "node2"), ("node2", "node1")):
-            assert database.wait_until_redundant() == primary
-            database.switch_over(primary, target)
-        database.wait_until_redundant()
 
         started = query("node1", "select pg_postmaster_start_time()")
         lab["node2"].run(["crm", "--wait", "maintenance", "on"])
-        upgrade(lab["node1"])
+        for name in ("node2", "node1"):
+            lab[name].stop()
+            lab[name].commands = COMMANDS
+        lab.start()
         database.wait_until_redundant()
         lab["node2"].run(["crm", "--wait", "maintenance", "off"])
         ((data,),) = query("node1", "show data_directory")
@@ -50,8 +45,9 @@ def test_a_database_of_release_1_1_converts_in_place(tmp_path):
         assert database.wait_until_redundant() == "node1"
         assert query("node1", "select pg_postmaster_start_time()") == started
 
-        database.switch_over("node1", "node2")
-        assert database.wait_until_redundant() == "node2"
+        for primary, target in (("node1", "node2"), ("node2", "node1")):  # Each demotion restarts a server.
+            database.switch_over(primary, target)
+            assert database.wait_until_redundant() == target
         for name, node in lab.nodes.items():
             statement = "select current_setting('work_mem'), current_setting('hba_file')"
             assert query(name, statement) == [["9MB", f"{data}/pg_hba.conf"]]
