@@ -155,7 +155,3 @@ def _report(delivery: Delivery) -> int:
 def _report_failures(failures: list[str]) -> int:
     sys.stderr.write("".join(f"WARNING: {failure}\n" for failure in failures))
     return exit_codes.ERROR if failures else exit_codes.OK
-
-
-if __name__ == "__main__":
-    sys.exit(main())

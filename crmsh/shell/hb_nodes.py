@@ -5,8 +5,6 @@ Source: the manual pages hb_addnode(1) and hb_delnode(1).
 
 from __future__ import annotations
 
-import sys
-
 from crmsh.invocation.cib_selection import live_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
@@ -66,7 +64,3 @@ def _names(call: ToolCall) -> list[str]:
     if not call.given.words:
         raise Failure(exit_codes.ERROR, f"no node was given; usage: {call.tool.name} NODE ...")
     return call.given.words
-
-
-if __name__ == "__main__":
-    sys.exit(main_delete())

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 
 from cib.values.attribute_names import DELAY, UTILIZATION, transient_place
 from cib.values.scalars import parse_interval_ms
@@ -220,7 +219,3 @@ def _in_status(client: Client, node: str, name: str) -> dict[str, str]:
         for found in state.iterfind(f"transient_attributes/{kind}/nvpair")
         if found.get("name") == name
     }
-
-
-if __name__ == "__main__":
-    sys.exit(main())

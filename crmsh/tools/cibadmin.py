@@ -349,7 +349,3 @@ def _empty(schema: str) -> str:
 def _digest(given: Parsed, command: str) -> str:
     document = Document.from_bytes(_input(given, command), "the input")
     return f"{on_disk_digest(document.root) if command == 'md5-sum' else document.digest()}\n"
-
-
-if __name__ == "__main__":
-    sys.exit(main())

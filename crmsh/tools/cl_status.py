@@ -264,6 +264,3 @@ _HANDLERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str
     "parameter": (1, _parameter),
 }
 """The number of arguments and the handler of each sub-command."""
-
-if __name__ == "__main__":
-    sys.exit(main())

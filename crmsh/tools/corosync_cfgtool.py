@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 from crmd.client import Client
 from crmsh.invocation.cib_selection import acting_user
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
@@ -111,7 +109,3 @@ def _print_nodes(call: ToolCall, seen: StackSnapshot) -> None:
             ends = f"{ring.addresses.get(own, ring.address)}->{ring.addresses.get(name, name)}"
             call.print_text(f"   LINK: {number} udp ({ends}) enabled{'' if name in ring.silent else ' connected'}\n")
         call.print_text("\n")
-
-
-if __name__ == "__main__":
-    sys.exit(main())

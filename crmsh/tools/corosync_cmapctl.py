@@ -173,7 +173,3 @@ def values_of(seen: StackSnapshot) -> dict[str, KeyValue]:
     put("totem.transport", "udpu")
     put("totem.version", 2)
     return dict(sorted(found.items(), key=lambda item: item[0].partition(".")[0]))
-
-
-if __name__ == "__main__":
-    sys.exit(main())

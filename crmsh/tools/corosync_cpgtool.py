@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.corosync_emulation import query_stack
 from crmsh.tools.corosync_passthrough import exec_real_tool
@@ -49,7 +47,3 @@ def _answer(call: ToolCall) -> int:
         else:
             call.print_text(f"\t\t{process:>10}\t{identity:>10} ({' '.join(seen.addresses(name)) or name})\n")
     return exit_codes.OK
-
-
-if __name__ == "__main__":
-    sys.exit(main())

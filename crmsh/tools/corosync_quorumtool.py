@@ -144,7 +144,3 @@ def _block(title: str, values: dict[str, object]) -> str:
 
 def _title(text: str) -> str:
     return f"{text}\n{'-' * len(text)}\n"
-
-
-if __name__ == "__main__":
-    sys.exit(main())

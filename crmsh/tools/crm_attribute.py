@@ -6,7 +6,6 @@ Agents call these tools in their monitor actions, so they query by XPath instead
 from __future__ import annotations
 
 import re
-import sys
 from copy import copy as shallow_copy
 from functools import partial
 
@@ -351,7 +350,3 @@ def _list_options(call: ToolCall) -> int:
         call.root.below.append(options_xml())
     call.print_text(options_text(everything=call.given.has("all")))
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

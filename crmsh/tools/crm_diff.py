@@ -140,7 +140,3 @@ def _input(call: ToolCall, name: str, which: str) -> bytes:
 
 def _refusal(which: str) -> str:
     return f"Could not parse the {which} XML fragment"
-
-
-if __name__ == "__main__":
-    sys.exit(main())

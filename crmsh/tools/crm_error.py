@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 from errno import errorcode
 
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
@@ -89,7 +88,3 @@ def _system_errors() -> list[int]:
 
 def _system_error(code: int) -> tuple[str, str]:
     return errorcode.get(code, "Unknown"), os.strerror(code)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

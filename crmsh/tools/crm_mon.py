@@ -355,7 +355,3 @@ def _simple_code(text: str) -> int:
 def coloured(text: str) -> str:
     """Return the status text with its state keywords coloured."""
     return re.sub(KEYWORD, lambda match: f"\x1b[{';'.join(COLOURS[match[0]])}m{match[0]}\x1b[0m", text)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 
 import msgspec
 
@@ -123,7 +122,3 @@ def _remove(call: ToolCall) -> int:
         raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to proceed")
     remove_node_everywhere(open_backend(), name, force=True)
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

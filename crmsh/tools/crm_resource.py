@@ -471,7 +471,3 @@ def _list_options(call: ToolCall, backend: Backend) -> int:
         more = f"\n    * {each.more}" if each.more else ""
         call.write(f"  * {each.name}: {each.short}{more}{words}\n")
     return exit_codes.OK
-
-
-if __name__ == "__main__":
-    sys.exit(main())

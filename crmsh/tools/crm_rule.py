@@ -123,7 +123,3 @@ def _check(root: Element, name: str, context: RuleContext) -> tuple[int, str]:
     if order == AFTER:
         return exit_codes.EXPIRED, "is expired"
     return exit_codes.OK, "satisfies conditions" if condition.pattern is not None else "is still in effect"
-
-
-if __name__ == "__main__":
-    sys.exit(main())

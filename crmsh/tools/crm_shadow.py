@@ -312,7 +312,3 @@ def _force_required(command: str, does: str, victim: str, name: str) -> Failure:
 
 def _need_force(victim: str) -> str:
     return f"To prevent accidental destruction of the {victim}, the --force flag is required in order to proceed."
-
-
-if __name__ == "__main__":
-    sys.exit(main())

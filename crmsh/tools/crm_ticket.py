@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 from cib.tree.xml import Element, MalformedXml, children, descendants, new_element, parse_xml, to_text
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
@@ -250,7 +248,3 @@ def _wanted(given: Parsed) -> dict[str, str]:
         elif key == "attr-value" and waiting:
             wanted[waiting], waiting = text, ""
     return wanted
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -104,7 +104,3 @@ def _source(call: ToolCall) -> tuple[str, bytes, Backend | None]:
         backend = open_backend()
         return "", backend.read(), backend
     raise Failure(1, "No configuration source specified: -L, -x FILE, -X TEXT or -p")
-
-
-if __name__ == "__main__":
-    sys.exit(main())

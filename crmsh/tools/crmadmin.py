@@ -103,7 +103,3 @@ def _nodes(call: ToolCall, types: str) -> int:
         else:
             sys.stdout.write(f"{kind} node: {node.name} ({node.id})\n")
     return exit_codes.OK
-
-
-if __name__ == "__main__":
-    sys.exit(main())

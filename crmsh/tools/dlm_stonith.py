@@ -154,7 +154,3 @@ def _action_and_timeout(document: Document) -> tuple[Literal["off", "reboot"], i
     options = cluster_options(document)
     is_reboot = EffectiveOptions(options.values).word("fencing-action") == "reboot"
     return "reboot" if is_reboot else "off", options.stonith_timeout_ms
-
-
-if __name__ == "__main__":
-    sys.exit(main())

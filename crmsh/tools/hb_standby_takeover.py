@@ -5,7 +5,6 @@ Source: the manual pages hb_standby(1) and hb_takeover(1).
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable
 
@@ -70,7 +69,3 @@ def _move(call: ToolCall, change: Move, *, is_told: bool) -> int:
     if is_told:
         call.print_text(f"{time.strftime('%b %d %H:%M:%S')} Going standby [{words[0]}].\n")
     return exit_codes.OK
-
-
-if __name__ == "__main__":
-    sys.exit(main_standby())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable
 from datetime import UTC, tzinfo
@@ -121,6 +120,3 @@ def _invalid(call: ToolCall, kind: str, text: str, error: ValueFormatError) -> F
 
 
 Shown = Callable[[tuple[int, tzinfo]], str]
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from typing import TYPE_CHECKING
 
 from cib.values.parameter_digests import FEATURE_SET
@@ -56,7 +55,3 @@ def _answer(call: ToolCall) -> int:
     else:
         raise UsageError("this command does not start the cluster: run 'heartbeat start'")
     return exit_codes.OK
-
-
-if __name__ == "__main__":
-    sys.exit(main())

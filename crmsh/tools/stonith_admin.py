@@ -420,7 +420,3 @@ def _add_events(parent: XmlTag, records: list[FencingView]) -> None:
             delegate=record.executed_by or None, completed=format_timestamp(record.when) if record.when else None,
             exit__reason=record.reason if record.state.failed else None,
         )  # fmt: skip
-
-
-if __name__ == "__main__":
-    sys.exit(main())
