@@ -12,7 +12,6 @@ from msgspec import Struct
 from cib.disk.archived_versions import ArchivedCib, archived
 from cib.tree.xml import parse_xml
 from cib.typed_views.empty_cib import empty_document
-from crmd.client import ClientError
 from crmd.messages import Divergence
 from crmsh.invocation.cib_selection import file_backend, live_backend, open_backend
 from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_names, shadow_path
@@ -217,10 +216,7 @@ def divergences(session: ShellSession, arguments: list[str]) -> None:
     """List the configurations that this node saved but did not use: versions that were superseded after a network
     partition, and manual edits that were rejected.
     """
-    try:
-        kept = live_backend().client().divergences()
-    except (BackendError, ClientError) as error:
-        raise CommandError(error.text, error.details, error.rc) from error
+    kept = live_backend().client().divergences()
     lines = []
     for each in kept:
         when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 
-from cib.errors import CibError
 from crmsh.levels.configuration.configure_commit import commit_prepared
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from manage.configuration.commit import short_list
@@ -14,10 +13,7 @@ from manage.configuration.live_edits import omitted_attributes, pending_edit
 def apply_edit(session: ShellSession, arguments: list[str]) -> None:
     """Validate and review an edit, and commit only its difference."""
     edit = pending_edit(session.backend, *arguments)
-    try:
-        change = edit.change()
-    except CibError as error:
-        raise CommandError(error.text, error.details, error.rc) from error
+    change = edit.change()
     for name in omitted_attributes(change):
         session.warning(f"the attribute {name} of the cib element is not applied: set it with 'cibadmin --modify'")
     try:

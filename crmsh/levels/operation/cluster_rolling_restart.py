@@ -7,7 +7,6 @@ import time
 from collections.abc import Iterator, Sequence
 
 from cib.configuration import voters
-from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.operation.cluster_drill_live import is_root_on_node
@@ -47,10 +46,7 @@ def rolling_restart(session: ShellSession, arguments: list[str]) -> None:
         if not is_root_on_node():
             text = "a rolling restart must be run as root on a cluster node"
             raise CommandError(text, rc=exit_codes.INSUFFICIENT_PRIVILEGES)
-    try:
-        {"": _start, "status": _status, "follow": _attach, "abort": _abort, "resume": _resume}[action](session, options)
-    except ClientError as error:
-        raise CommandError(error.text, error.details, error.rc) from None
+    {"": _start, "status": _status, "follow": _attach, "abort": _abort, "resume": _resume}[action](session, options)
 
 
 def _action(options: Parsed, *, is_dry_session: bool) -> str:

@@ -9,7 +9,6 @@ from msgspec import Struct
 
 from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, to_text
-from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.json_documents import Names, Value
@@ -17,7 +16,7 @@ from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_switchover
 from ipc.lazy_import import on_demand
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
     Lifetime,
@@ -59,18 +58,6 @@ class ConfiguredNodes(Struct, frozen=True):
     """The configured nodes."""
 
     nodes: list[ConfiguredNode]
-
-
-def _with_command_errors(run: Run) -> Run:
-    """Wrap a command so that an ActionError becomes a CommandError."""
-
-    def guarded(session: ShellSession, arguments: list[str]) -> None:
-        try:
-            run(session, arguments)
-        except ActionError as error:
-            raise CommandError(error.text, rc=error.rc) from None
-
-    return guarded
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
@@ -243,10 +230,7 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     can_prompt(session)
     if not session.confirm(f"Fence node {name}: it will be powered off or reset. Continue?"):
         raise CommandError(f"'{name}' was not fenced: confirm at the prompt, or use -F")
-    try:
-        request_fencing(session.backend.client(), name)
-    except ClientError as error:
-        raise CommandError(error.text, error.details, error.rc) from error
+    request_fencing(session.backend.client(), name)
     session.goals = [Goal(Wanted.CONFIRMED)]
     session.info(f"'{name}' was fenced")
 
@@ -260,10 +244,7 @@ def clearstate(session: ShellSession, arguments: list[str]) -> None:
     ):
         raise CommandError(f"'{name}' was not declared down: confirm at the prompt, or use -F")
     session.goals = [Goal(Wanted.CONFIRMED)]
-    try:
-        session.backend.client().confirm_fenced(name)
-    except ClientError as error:
-        raise CommandError(error.text, error.details, error.rc) from error
+    session.backend.client().confirm_fenced(name)
 
 
 def add(session: ShellSession, arguments: list[str]) -> None:
@@ -292,7 +273,7 @@ LEVEL = Level(
     commands=commands(
         Command(
             "show",
-            _with_command_errors(show),
+            show,
             "show [NODE…]",
             "show nodes and their attributes",
             aliases=("list",),
@@ -300,10 +281,10 @@ LEVEL = Level(
             repeat=True,
             example="show n1",
         ),
-        Command("status", _with_command_errors(status), "status", "show the nodes as XML", example="status"),
+        Command("status", status, "status", "show the nodes as XML", example="status"),
         Command(
             "standby",
-            _with_command_errors(standby),
+            standby,
             "standby [NODE…|--all] [reboot|forever]",
             "move all resources off nodes",
             arguments=("node",),
@@ -313,7 +294,7 @@ LEVEL = Level(
         ),
         Command(
             "online",
-            _with_command_errors(online),
+            online,
             "online [NODE…|--all]",
             "take nodes out of standby",
             arguments=("node",),
@@ -323,7 +304,7 @@ LEVEL = Level(
         ),
         Command(
             "maintenance",
-            _with_command_errors(maintenance),
+            maintenance,
             "maintenance [NODE]",
             "put a node in maintenance mode",
             maximum=1,
@@ -333,7 +314,7 @@ LEVEL = Level(
         ),
         Command(
             "ready",
-            _with_command_errors(ready),
+            ready,
             "ready [NODE]",
             "take a node out of maintenance mode",
             maximum=1,
@@ -343,7 +324,7 @@ LEVEL = Level(
         ),
         Command(
             "attribute",
-            _with_command_errors(_attribute_command("instance_attributes", "forever")),
+            _attribute_command("instance_attributes", "forever"),
             "attribute NODE {set NAME VALUE|delete NAME|show NAME}",
             "manage a permanent node attribute",
             minimum=3,
@@ -354,7 +335,7 @@ LEVEL = Level(
         ),
         Command(
             "utilization",
-            _with_command_errors(_attribute_command("utilization", "forever")),
+            _attribute_command("utilization", "forever"),
             "utilization NODE {set NAME VALUE|delete NAME|show NAME}",
             "manage a node's capacity",
             minimum=3,
@@ -365,7 +346,7 @@ LEVEL = Level(
         ),
         Command(
             "status-attr",
-            _with_command_errors(_attribute_command("instance_attributes", "reboot")),
+            _attribute_command("instance_attributes", "reboot"),
             "status-attr NODE {set NAME VALUE|delete NAME|show NAME}",
             "manage a transient node attribute",
             minimum=3,
@@ -376,7 +357,7 @@ LEVEL = Level(
         ),
         Command(
             "fence",
-            _with_command_errors(fence),
+            fence,
             "fence NODE",
             "fence a node now",
             minimum=1,
@@ -387,7 +368,7 @@ LEVEL = Level(
         ),
         Command(
             "clearstate",
-            _with_command_errors(clearstate),
+            clearstate,
             "clearstate [NODE]",
             "declare a powered-off node down, without fencing it",
             maximum=1,
@@ -397,7 +378,7 @@ LEVEL = Level(
         ),
         Command(
             "add",
-            _with_command_errors(add),
+            add,
             "add NODE…",
             "give a new node a quorum vote",
             minimum=1,
@@ -406,7 +387,7 @@ LEVEL = Level(
         ),
         Command(
             "delete",
-            _with_command_errors(delete),
+            delete,
             "delete [--force] NODE…",
             "remove offline nodes from the CIB",
             aliases=("rm",),
@@ -418,7 +399,7 @@ LEVEL = Level(
         ),
         Command(
             "server",
-            _with_command_errors(server),
+            server,
             "server [NODE…]",
             "show the host names of nodes",
             arguments=("node",),

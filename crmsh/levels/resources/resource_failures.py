@@ -8,15 +8,14 @@ from msgspec import Struct
 
 from cib.values.attribute_names import base_name
 from cib.values.scalars import INFINITY, score_or
-from crmd.client import ClientError
 from crmd.messages import Done
-from crmsh.levels.framework.autocommit import FORCE_WORDS, edited
+from crmsh.levels.framework.autocommit import FORCE_WORDS
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.stray_arguments import reject_stray
 from manage.actions.agent_tracing import trace as let_trace
 from manage.actions.agent_tracing import untrace as end_trace
 from manage.actions.cleanup_targets import check_resource, clean_up
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of, set_failcount
 from manage.actions.nodes import node_element
 from manage.configuration.working_copy import WorkingCopy
@@ -51,17 +50,12 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
         client = session.backend.client()
         return client.cleanup(name, node, refresh=refresh, limit_ms=_report_pending(session, name, node))
 
-    try:
-        if resource:
-            copy = read_copy(session.backend)
-            check_resource(copy, resource)
-            resource, done = clean_up(copy, resource, ask, alone=words != arguments)
-        else:
-            done = ask("")
-    except ActionError as error:
-        raise CommandError(error.text, rc=error.rc) from None
-    except ClientError as error:
-        raise CommandError(error.text, error.details, error.rc) from error
+    if resource:
+        copy = read_copy(session.backend)
+        check_resource(copy, resource)
+        resource, done = clean_up(copy, resource, ask, alone=words != arguments)
+    else:
+        done = ask("")
     what = "history" if refresh else "failures"
     session.info(
         done.text or f"{what} of {resource or 'all resources'} on {node or 'all nodes'} cleared, probing again"
@@ -123,7 +117,7 @@ def trace(session: ShellSession, arguments: list[str]) -> None:
     def change(copy: WorkingCopy) -> list[str]:
         return let_trace(copy, name, operation, interval, directory)
 
-    traced = edited(session, change)
+    traced = edit(session.backend, change, session.force)
     where = directory or "$HA_VARLIB/trace_ra (usually /var/lib/heartbeat/trace_ra)"
     session.info(
         f"tracing starts with the next run of {', '.join(traced)}; the traces are written to {where} on the "
@@ -137,7 +131,7 @@ def untrace(session: ShellSession, arguments: list[str]) -> None:
     interval = next((word for word in words if _is_time(word)), "")
     operation = next((word for word in words if word != interval), "")
     reject_stray(session, words, (interval, operation))
-    ended = edited(session, lambda copy: end_trace(copy, name, operation, interval))
+    ended = edit(session.backend, lambda copy: end_trace(copy, name, operation, interval), session.force)
     session.info(
         f"no longer traced: {', '.join(ended)}" if ended else f"tracing was not enabled for '{' '.join(arguments)}'"
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from crmsh.levels.framework.autocommit import edit_and_report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.edit_configuration import read_copy
 from manage.actions.forced_promotion import force_promotion, plan_forced_promotion, set_promotion_score
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.goals import Goal, Wanted
@@ -14,10 +14,7 @@ from manage.effects.goals import Goal, Wanted
 def force_promote(session: ShellSession, arguments: list[str]) -> None:
     """State the risks of promoting an outdated PostgreSQL instance, and allow its promotion if the user agrees."""
     resource, node = arguments
-    try:
-        plan = plan_forced_promotion(read_copy(session.backend), resource, node)
-    except ActionError as error:
-        raise CommandError(error.text, error.details, error.rc) from None
+    plan = plan_forced_promotion(read_copy(session.backend), resource, node)
     for risk in plan.risks:
         session.warning(risk)
     if not session.dry_run and not session.approves(f"Promote '{resource}' on {node} and accept the loss?"):
