@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from cib.document import Document
-from cib.errors import CibError, ParseError
+from cib.errors import ParseError
 from cib.requests import Request, Write
 from cib.tree.xml import Element, children, parse_xml
 from crmd.client_errors import ClientError
@@ -20,6 +20,7 @@ from ipc.tool_error import BackendError as BackendError  # re-exported for this 
 from ipc.tool_error import Failure
 from manage.common.atomic_files import rewrite
 from manage.common.compression import packed, unpacked
+from manage.common.error_conversion import cib_errors_as, client_errors_as
 
 if TYPE_CHECKING:
     from cib import operations, schema
@@ -36,8 +37,6 @@ else:
     queries = on_demand("cib.editing.query")
     operations = on_demand("cib.operations")
     schema = on_demand("cib.schema")
-
-Result = TypeVar("Result")
 
 
 class Backend(ABC):
@@ -117,7 +116,8 @@ class FileBackend(Backend):
             return data
         document = _document(data, self._path)
         access = acls.access_for(document, subject)
-        return data if access is None else _convert_errors(lambda: access.readable(document)).to_bytes()
+        with cib_errors_as(BackendError):
+            return data if access is None else access.readable(document).to_bytes()
 
     def is_filtered(self) -> bool:
         """Return whether the file's ACLs may hide part of it from the user. Raises BackendError."""
@@ -140,9 +140,8 @@ class FileBackend(Backend):
         document = known[1].copy() if known is not None and known[0] == data else _document(data, self._path)
         subject, version = _subject(self._user), document.version
         # Do not record an author or time. Only changes made by the cluster carry those.
-        results = _convert_errors(
-            lambda: operations.perform(document, requests, validator=schema.validate, subject=subject)
-        )
+        with cib_errors_as(BackendError):
+            results = operations.perform(document, requests, validator=schema.validate, subject=subject)
         if operations.seal(document, 0, version, with_digest=False) is not None:
             data = document.to_bytes()
             self.write(data)
@@ -160,7 +159,8 @@ class FileBackend(Backend):
         Agents and scripts query often, so this method saves time by not importing the modules that handle writes.
         """
         document = _document(self.read(), self._path)
-        return _convert_errors(lambda: tuple(queries.query(document, request) for request in requests))
+        with cib_errors_as(BackendError):
+            return tuple(queries.query(document, request) for request in requests)
 
     def write(self, data: bytes) -> None:
         """Replace the file's content. Raises BackendError."""
@@ -202,10 +202,8 @@ class LiveBackend(Backend):
     def client(self) -> Client:
         """Return the connection to the controller, opening it on first use. Raises BackendError."""
         if self._client is None:
-            try:
+            with client_errors_as(BackendError):
                 self._client = controller_connection.connect(self._timeout_s, self._user)
-            except ClientError as error:
-                raise BackendError(error.rc, error.text, error.details) from error
         return self._client
 
     def disconnect(self) -> None:
@@ -217,22 +215,18 @@ class LiveBackend(Backend):
 
     def read(self) -> bytes:
         """Return the CIB from this node's replica. Raises BackendError."""
-        try:
+        with client_errors_as(BackendError):
             return self.client().query()
-        except ClientError as error:
-            raise BackendError(error.rc, error.text, error.details) from error
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         """Send CIB requests to the cluster and return their results.
 
         If the only request is a query, it is answered from this node's copy of the CIB. Raises BackendError.
         """
-        try:
+        with client_errors_as(BackendError):
             if [request.op for request in requests] == ["query"]:
                 return (self._query(requests[0]),)
             applied = self.client().apply(requests, force=force)
-        except ClientError as error:
-            raise BackendError(error.rc, error.text, error.details) from error
         if force:
             self._warn_of_minority(applied.kept_on)
         return applied.results
@@ -257,10 +251,8 @@ class LiveBackend(Backend):
         """Ask the controller whether ACLs may hide part of the CIB from the user."""
         if not (self._user or os.geteuid() or controller_connection.is_remote()):
             return False  # ACLs never apply to root.
-        try:
+        with client_errors_as(BackendError):
             return controller_connection.is_filtered(self.client())
-        except ClientError as error:
-            raise BackendError(error.rc, error.text, error.details) from error
 
     def _warn_of_minority(self, kept_on: int) -> None:
         if kept_on and not self._is_majority(kept_on):
@@ -300,10 +292,8 @@ def _configuration(data: bytes) -> bytes:
 
 def query_node(backend: Backend, node: str, request: Request) -> bytes:
     """Run a query against the CIB replica of a specific node. Raises BackendError."""
-    try:
+    with client_errors_as(BackendError):
         return backend.client().query_node(node, request)
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
 
 
 def own_name(backend: Backend) -> str:
@@ -319,25 +309,16 @@ def own_name(backend: Backend) -> str:
 
 def _try_locally(document: Document, writes: Sequence[Write], subject: acls.Subject | None) -> WritesTried:
     results: tuple[bytes, ...] = ()
-    try:
+    with cib_errors_as(BackendError):
         for write in writes:
             results = operations.perform(document, write.requests, validator=schema.validate, subject=subject)
         access = None if subject is None else acls.access_for(document, subject)
         return messages.WritesTried(0, (document if access is None else access.readable(document)).to_bytes(), results)
-    except CibError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
 
 
 def _document(data: bytes, source: str) -> Document:
-    return _convert_errors(lambda: Document.from_bytes(data, source))
-
-
-def _convert_errors(work: Callable[[], Result]) -> Result:
-    """Call `work`, converting CibError to BackendError."""
-    try:
-        return work()
-    except CibError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
+    with cib_errors_as(BackendError):
+        return Document.from_bytes(data, source)
 
 
 def _subject(user: str) -> acls.Subject | None:

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from cib.disk.archived_versions import ARCHIVE, HEAD_BYTES
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.common.error_conversion import file_errors_as_failure
 from manage.history.cib_versions import read_document
 from manage.history.log_file_handle import StoredFile, stored_file_at
 from manage.history.log_files import with_rotated
@@ -84,13 +85,11 @@ def end_of(shelves: Iterable[NodeArchive]) -> float:
 
 
 def _of_report(node: NodeLogs) -> NodeArchive:
-    try:
+    with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read"):
         logs = [stored_file_at(path) for path in with_rotated(node.log)] if node.log is not None else []
         inputs = [stored_file_at(path) for path in _files(node.inputs)]
         newest = [stored_file_at(node.cib)] if node.cib is not None else []
         archives = [stored_file_at(path) for path in _files(node.inputs.parent / VERSIONS) if ARCHIVE.match(path.name)]
-    except OSError as error:
-        raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
     inputs = _by_age(_dated(each) for each in inputs if NAME_OF_INPUT.fullmatch(each.name))
     # Without CIB archives, derive the configuration history from the scheduler inputs.
     versions = _by_number(archives) or [*newest, *inputs]

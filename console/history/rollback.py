@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from cib.access.masking import find_masks
-from cib.errors import CibError
 from cib.tree.xml import parse_xml
 from console.history.configuration_versions import Version
 from ipc import exit_codes
@@ -16,6 +15,7 @@ from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.actions.undo import conflicting_names, revert_change, undo_conflicts, with_current_secrets
 from manage.cib_backend import Backend
+from manage.common.error_conversion import cib_errors_as
 from manage.configuration.archived_versions import load_configuration_from
 from manage.configuration.commit import commit
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
@@ -54,10 +54,8 @@ def clashes(found: Documents, current: bytes, later: Sequence[Version]) -> list[
     if not found.before:
         return []
     before, after = _texts(found, current)
-    try:
+    with cib_errors_as(Failure):
         names = [name for clash in undo_conflicts(current, before, after) for name in conflicting_names(clash)]
-    except CibError as error:
-        raise Failure(error.rc, error.text, error.details) from None
     return [InTheWay(name, [one for one in later if _is_about(one, name)]) for name in names]
 
 

@@ -10,7 +10,6 @@ from msgspec import Struct
 from cib.access.acls import EXEMPT, Access, Subject, acls_apply, may_change_status
 from cib.configuration import cluster_options
 from cib.document import Document
-from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.requests import Request
 from console.privileged.accounts import AccessRegister, ActiveLogin, Certificate, Person, TokenInfo
@@ -23,6 +22,7 @@ from manage.actions.nodes import change_attribute
 from manage.actions.resource_parameters import set_meta_of
 from manage.cib_backend import Backend, BackendError
 from manage.common.crm_syntax_errors import LanguageError
+from manage.common.error_conversion import cib_errors_as
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.frontend.cluster_snapshot import Snapshot
 
@@ -50,10 +50,8 @@ class TrialAs(MemoryBackend):
         self._subject = subject
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        try:
+        with cib_errors_as(BackendError):
             return apply_requests(self.document, requests, subject=self._subject).results
-        except CibError as error:
-            raise BackendError(error.rc, error.text, error.details) from None
 
 
 def permitted_tasks(document: Document, subject: Subject) -> list[PermittedTask]:

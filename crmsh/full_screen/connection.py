@@ -11,7 +11,7 @@ import threading
 from contextlib import suppress
 
 from cib.access.acls import Subject
-from crmd.client import ClientError, names_server
+from crmd.client import names_server
 from crmd.remote_access.client import log_in
 from ipc import exit_codes
 from ipc.access.user_groups import groups_of
@@ -19,6 +19,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from ipc.transport.blocking_client import DaemonUnreachable
 from manage.cib_backend import Backend, LiveBackend
+from manage.common.error_conversion import client_errors_as
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.view_models.write_restrictions import RestrictedSnapshots
 
@@ -72,10 +73,8 @@ class UserConnector:
 def _open() -> socket.socket:
     """Return a Unix socket that leads to the controller. Raises Failure."""
     if names_server():
-        try:
+        with client_errors_as(Failure):
             secured = log_in()
-        except ClientError as error:
-            raise Failure(error.rc, error.text, error.details) from error
         near, far = socket.socketpair()
         threading.Thread(target=_relay, args=(secured, far), daemon=True).start()
         return near

@@ -18,6 +18,7 @@ from ipc.files.permissions import make_directory
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.error_conversion import file_errors_as_failure
 from manage.history.history_session import HistoryBrowser
 from manage.history.log_locations import LIVE, open_source
 from manage.report.report_options import ReportRequest
@@ -63,7 +64,7 @@ def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
     place = _session_directory(name, exists=False)
     since, until = history.frame
     source = history.source.name
-    try:
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write", place):
         shutil.rmtree(place, ignore_errors=True)
         make_directory(place, 0o700)
         if history.source.live:
@@ -79,8 +80,6 @@ def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
             "nodes": history.nodes, "excluded": history.excluded, "detail": history.detail,
         }  # fmt: skip
         (place / _CHOICES).write_text(json.dumps(choices), encoding="utf-8")
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {place}: {error.strerror}") from None
 
 
 def load(name: str) -> HistoryBrowser:

@@ -10,7 +10,6 @@ from cib.access.acls import EXEMPT, Subject
 from cib.catalogue.object_kinds import section_of
 from cib.document import Document
 from cib.editing.transaction import read_transaction
-from cib.errors import CibError
 from cib.requests import OperationName, Request
 from cib.tree.digest import on_disk_digest
 from cib.tree.schema_versions import schema_names
@@ -28,6 +27,7 @@ from manage.cib_backend import Backend, query_node
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
+from manage.common.error_conversion import cib_errors_as
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
@@ -186,11 +186,9 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
     if user in EXEMPT:
         raise Failure(exit_codes.CONFIG, f"ACLs do not apply to {user}, who can read and write everything")
     request = Request("query", section=_scope(given), xpath=given.get("xpath"), no_children=given.has("no-children"))
-    try:
+    with cib_errors_as(BackendError):
         document = Document.from_bytes(backend.read(), "the CIB")
         return show_access(document, Subject(user, groups_of(user)), request, form)
-    except CibError as error:
-        raise BackendError(error.rc, error.text, error.details) from None
 
 
 def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> str:
@@ -206,10 +204,8 @@ def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> s
 
 
 def _searched(backend: Backend, request: Request) -> bytes:
-    try:
+    with cib_errors_as(BackendError):
         return legacy_node_state.search(backend.read(), request)
-    except CibError as error:
-        raise BackendError(error.rc, error.text, error.details) from None
 
 
 def _backend(timeout_s: float, user: str | None) -> Backend:
@@ -255,10 +251,8 @@ def _ask_node(given: Parsed, backend: Backend) -> str:
 
 def _commit(given: Parsed, backend: Backend) -> str:
     """Apply a transaction atomically."""
-    try:
+    with cib_errors_as(BackendError):
         requests = read_transaction(_input(given, "commit-transaction"))
-    except CibError as error:
-        raise BackendError(error.rc, error.text, error.details) from None
     if any(request.op in ("erase", "upgrade") for request in requests) and not given.has("force"):
         raise Failure(exit_codes.UNSAFE, _DANGEROUS)
     if requests:

@@ -22,6 +22,7 @@ from ipc.files.atomic_write import read_whole
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend, BackendError
 from manage.cib_patch_formatting import patch_lines
+from manage.common.error_conversion import file_errors_as_failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.xml_result import finish
 
@@ -236,10 +237,8 @@ def _shell(call: ToolCall, name: str) -> int:
     call.print_text(f"This shell works on the shadow configuration {name}; leave it with Ctrl+D\n")
     sys.stdout.flush()
     environment = {**os.environ, "CIB_shadow": name, "PS1": f"shadow[{name}] # "}
-    try:
+    with file_errors_as_failure(exit_codes.SYSTEM_ERROR, "Could not start the shell", shell):
         return subprocess.run([shell, *options], env=environment, check=False).returncode
-    except OSError as error:
-        raise Failure(exit_codes.SYSTEM_ERROR, f"Could not start the shell {shell}: {error.strerror}") from None
 
 
 def _instruct(call: ToolCall, text: str) -> None:

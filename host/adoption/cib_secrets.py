@@ -17,8 +17,8 @@ from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
-from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import file_errors_as_failure
 
 PACEMAKER_SECRETS = Path("/var/lib/pacemaker/lrm/secrets")
 _OURS = "secrets"
@@ -78,7 +78,7 @@ def rollback_objections(values: Values) -> Iterator[Finding]:
 
 def write_pacemaker_secrets(values: Values) -> None:
     """Write secrets to Pacemaker's directory on this node. Raises Failure."""
-    try:
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write"):
         for name, value in values.items():
             path = PACEMAKER_SECRETS / name
             for directory in (PACEMAKER_SECRETS, path.parent):
@@ -86,8 +86,6 @@ def write_pacemaker_secrets(values: Values) -> None:
             write_atomically(path, value + b"\n", 0o600)
             sign = md5(value, usedforsecurity=False).hexdigest()
             write_atomically(path.with_name(path.name + _SIGN), f"{sign}\n".encode(), 0o600)
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
 
 
 def _as_pacemaker_reads(content: bytes) -> bytes:
@@ -95,9 +93,7 @@ def _as_pacemaker_reads(content: bytes) -> bytes:
 
 
 def _read(top: Path, but: str) -> dict[str, bytes]:
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read"):
         resources = sorted(each for each in top.iterdir() if each.is_dir()) if top.exists() else []
         paths = [path for resource in resources for path in sorted(resource.iterdir()) if path.suffix != but]
         return {str(path.relative_to(top)): path.read_bytes() for path in paths if path.is_file()}
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None

@@ -21,7 +21,6 @@ from host.adoption.unmigrated_settings import PREFIXES, variable_warning
 from ipc import exit_codes, node_options
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
-from ipc.tool_error import Failure
 from lrmd.classes.agent_class import read_text
 from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
@@ -29,6 +28,7 @@ from lrmd.systemd import drop_in
 from manage.agents.metadata import units
 from manage.agents.systemd_dependencies import UnitDependencies, settings_in
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import file_errors_as_failure
 
 CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
 ENVIRONMENTS = tuple(Path(directory, "pacemaker") for directory in SETTINGS_DIRECTORIES)
@@ -125,11 +125,9 @@ def write_drop_in(settings: UnitSettings) -> None:
         remove_drop_in()
         return
     text = "\n".join([f"{_HEAD}[Unit]", *settings.unit, "", "[Service]", *settings.service, ""])
-    try:
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write", CARRIED):
         make_directory(CARRIED.parent, 0o755)
         write_atomically(CARRIED, text.encode(), 0o644)
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {CARRIED}: {error.strerror}") from None
 
 
 def remove_drop_in() -> None:
@@ -147,15 +145,13 @@ def release_resource_units(to_pacemaker: Document | None = None) -> None:
     from stopping them during its own shutdown. Raises Failure.
     """
     theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot change"):
         for unit in drop_in.units():
             drop_in.record_units(unit, ())
             if unit in theirs and drop_in.is_there(unit):
                 drop_in.provide(unit, before=_PACEMAKER)
             else:
                 drop_in.remove(unit)
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot change {error.filename}: {error.strerror}") from None
 
 
 def _in_drop_ins(starters: UnitDependencies, unit: str) -> Iterator[tuple[Path, str, str]]:

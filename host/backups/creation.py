@@ -34,6 +34,7 @@ from ipc.system.programs import run_program
 from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import file_errors_as_failure
 from manage.tickets import tickets
 from stonith import sbd
 
@@ -156,10 +157,8 @@ def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
 
 def read(path: Path) -> Backup:
     """Read and verify a backup file. Raises Failure."""
-    try:
+    with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read", path):
         return from_bytes(read_whole(path, BYTES_MAX), str(path))
-    except OSError as error:
-        raise Failure(exit_codes.NO_INPUT, f"cannot read {path}: {error.strerror}") from None
 
 
 def _below(directory: Path) -> list[Path]:

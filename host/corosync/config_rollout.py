@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import reduce
 
 from cib.document import Document
-from crmd.client import Client, ClientError
+from crmd.client import Client
 from crmd.messages import FilesChanged
 from heartbeat.config.corosync_conf import Section, config_digest, encoded, parse, with_value
 from heartbeat.config.corosync_nodes import LINKS_MAX
@@ -25,6 +25,7 @@ from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.watchdog_fencing import relied_on
+from manage.common.error_conversion import client_errors_as
 
 ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 NAME_PATH = "totem.cluster_name"
@@ -89,10 +90,8 @@ class Rollout:
 
         If `leaving` names a node, assume that it has stopped by then.
         """
-        try:
+        with client_errors_as(Failure):
             node_ids, document = self._client.state().node_ids, Document.from_bytes(self._client.query())
-        except ClientError as error:
-            raise Failure(error.rc, error.text, error.details) from None
         rings = {node: ring for node, ring in self.rings.items() if node != leaving}
         cluster = RunningCluster(rings, dict(node_ids), relied_on(document, self._seen.members))
         with local_corosync.conf_errors_as_failure():
@@ -317,10 +316,8 @@ class Rollout:
             raise Failure(exit_codes.TIMEOUT, text, said)
 
     def _request(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
-        try:
+        with client_errors_as(Failure):
             return self._client.change_files(change, trial=trial)
-        except ClientError as error:
-            raise Failure(error.rc, error.text, error.details) from None
 
     @staticmethod
     def _parsed(text: str) -> Section:

@@ -17,6 +17,7 @@ from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
 from ipc.system.programs import ProgramResult, run_program
 from ipc.tool_error import Failure
+from manage.common.error_conversion import file_errors_as_failure
 
 INSTALL = this_family().install("corosync")
 _PLACES = (Path("/usr/sbin"), Path("/usr/bin"))
@@ -46,10 +47,8 @@ def conf_path() -> Path:
 
 def read_text() -> str:
     """Return the text of corosync.conf. Raises Failure."""
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read", conf_path()):
         return config_files.read_conf(conf_path())
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot read {conf_path()}: {error.strerror}") from None
 
 
 def read_root() -> Section:
@@ -60,10 +59,8 @@ def read_root() -> Section:
 
 def write_text(text: str) -> None:
     """Replace corosync.conf atomically. Raises Failure."""
-    try:
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write", conf_path()):
         replace_file(conf_path(), encoded(text))
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {conf_path()}: {error.strerror}") from None
 
 
 @contextmanager

@@ -9,6 +9,7 @@ from host.corosync import local_corosync
 from ipc import exit_codes
 from ipc.system.programs import ProgramError, run_program
 from ipc.tool_error import Failure
+from manage.common.error_conversion import file_errors_as_failure
 
 _BYTES_MAX = 4 << 20
 _JOURNAL_LINES_MAX = 30_000
@@ -42,10 +43,7 @@ def recent_log() -> str:
     path, is_used = log_file()
     if path is None or not is_used:
         return journal()
-    try:
-        with path.open("rb") as file:
-            begin = file.seek(max(0, os.fstat(file.fileno()).st_size - _BYTES_MAX))
-            data = file.read(_BYTES_MAX)
-    except OSError as error:
-        raise Failure(exit_codes.ERROR, f"cannot read {path}: {error.strerror}") from None
+    with file_errors_as_failure(exit_codes.ERROR, "cannot read", path), path.open("rb") as file:
+        begin = file.seek(max(0, os.fstat(file.fileno()).st_size - _BYTES_MAX))
+        data = file.read(_BYTES_MAX)
     return (data.partition(b"\n")[2] if begin else data).decode(errors="replace")

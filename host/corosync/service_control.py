@@ -15,6 +15,7 @@ from ipc import exit_codes
 from ipc.files.permissions import make_directory
 from ipc.system.programs import systemctl
 from ipc.tool_error import Failure
+from manage.common.error_conversion import file_errors_as_failure
 
 DEVICE = "corosync-qdevice"
 _DEVICE_UNIT = f"{DEVICE}.service"
@@ -37,11 +38,9 @@ def make_log_directory() -> None:
     The directory is missing if corosync.conf was written for another distribution.
     """
     directory = Path(local_corosync.read_root().get("logging.logfile")).parent
-    try:
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot create", directory):
         if directory.is_absolute() and not directory.exists():
             make_directory(directory, 0o755)
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {directory}: {error.strerror}") from None
 
 
 def disable_units() -> None:

@@ -9,7 +9,6 @@ from ipaddress import ip_address
 from msgspec.structs import replace
 
 from cib.document import Document
-from crmd.client import ClientError
 from crmd.remote_access.certificate_fetch import is_in_use
 from heartbeat.file_changes import NodeSnapshot
 from heartbeat.ip_addresses import is_link_local, on_device
@@ -24,6 +23,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.watchdog_fencing import check_fencing_watchdogs
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 from manage.common.suggested_fix import Remedy
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG
 from manage.status.health_finding import Finding as Line
@@ -33,10 +33,8 @@ def check_nodes(backend: Backend) -> list[Line]:
     """Return one finding for each problem, and one for each check that passed. Raises Failure."""
     config = NodeDirectories.from_environment().config
     begun = time.monotonic()
-    try:
+    with client_errors_as(BackendError):
         told = backend.client().change_files(None, trial=True)
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
     took_ms = round((time.monotonic() - begun) * 1000)
     here = local_node_name()
     others = {

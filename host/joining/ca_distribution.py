@@ -12,10 +12,10 @@ from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
-from ipc.tool_error import Failure
 from manage.actions.remote_node_certificates import provide_authority
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import file_errors_as_failure
 
 _FILES = {CA_KEY: 0o600, CA: 0o644, MEMBER: 0o600}
 """The files and their modes, in the order of writing. A node that has the last file has all of them."""
@@ -113,7 +113,5 @@ def _show(directory: Path, name: str) -> list[str]:
 
 
 def _read(path: Path) -> bytes:
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read", path):
         return path.read_bytes()
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None

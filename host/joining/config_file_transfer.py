@@ -27,6 +27,7 @@ from ipc.files.permissions import make_directory
 from ipc.system import node_name
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import file_errors_as_failure
 
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
@@ -74,7 +75,7 @@ def belongs_to_one_cluster(place: Place, name: str) -> bool:
 
 def shared_files(directories: NodeDirectories) -> Iterator[File]:
     """Yield the files that a new node needs besides ha.cf: keys, remote access data and secrets. Raises Failure."""
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read"):
         yield File("config", AUTHKEYS, (directories.config / AUTHKEYS).read_bytes(), 0o600)
         size = 0
         for place, name in _SHARED:
@@ -87,8 +88,6 @@ def shared_files(directories: NodeDirectories) -> Iterator[File]:
                         text = f"the files in {root / name} are too large to send to a new node. Copy them manually"
                         raise Failure(exit_codes.ERROR, text)
                     yield File(place, str(path.relative_to(root)), content, path.stat().st_mode & 0o777)
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None
 
 
 class JoinFiles:
@@ -117,7 +116,7 @@ class JoinFiles:
         name = node_name.local_node_name(self._directories)
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
-        try:
+        with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write"):
             self._back_up_existing(
                 tuple({_safe_relative_path(file.name).partition("/")[0] for file in files if file.place == "corosync"})
             )
@@ -128,8 +127,6 @@ class JoinFiles:
                 path = self._directory(file.place) / _safe_relative_path(file.name)
                 make_directory(path.parent, 0o700 if file.place == "state" else 0o755)
                 write_atomically(path, file.content, file.mode & 0o777)
-        except OSError as error:
-            raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
 
     def _back_up_existing(self, of_corosync: tuple[str, ...]) -> None:
         """Move a previous cluster's files aside, so that its CIB cannot be mistaken for a newer version."""
@@ -150,7 +147,7 @@ class JoinFiles:
         if not self.is_open:
             return
         notes = self._read()
-        try:
+        with file_errors_as_failure(exit_codes.IO_ERROR, "cannot remove"):
             for place, name in notes.own:
                 path = self._directory(place) / name
                 kept = notes.moved.get(str(path))
@@ -162,8 +159,6 @@ class JoinFiles:
                         Path(kept).parent.rmdir()
             _change_voters(self._directories.state, notes.voters)
             self._path.unlink()
-        except OSError as error:
-            raise Failure(exit_codes.IO_ERROR, f"cannot remove {error.filename}: {error.strerror}") from None
 
     def commit(self) -> list[str]:
         """Commit the transaction, and return the directories that hold the previous files. Raises Failure."""

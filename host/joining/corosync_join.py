@@ -24,6 +24,7 @@ from ipc import exit_codes
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
+from manage.common.error_conversion import file_errors_as_failure
 
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
@@ -53,13 +54,11 @@ def shared_files() -> Iterator[File]:
     root = local_corosync.read_root()
     paths = [config_files.CONF, config_files.key_file(root)]
     paths += sorted(DATABASE.glob("*")) if root.below("quorum.device") else ()
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read"):
         for path in paths:
             if path.is_file() and path.is_relative_to(config_files.DIRECTORY):
                 name = str(path.relative_to(config_files.DIRECTORY))
                 yield File("corosync", name, path.read_bytes(), path.stat().st_mode & 0o777)
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None
     yield _ENGINE
 
 

@@ -8,7 +8,6 @@ import msgspec
 
 from cib.configuration import cluster_options, highest_node_number, known_node_id, node_number, voters
 from cib.tree.xml import descendants
-from crmd.client import ClientError
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.file_changes import AddNode, FileChange, ReloadResult, RemoveNode
 from heartbeat.ip_addresses import is_loopback
@@ -34,6 +33,7 @@ from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import add_node, change_attribute, node_element, set_attribute
 from manage.actions.watchdog_devices import recorded_driver
 from manage.cib_backend import LiveBackend
+from manage.common.error_conversion import client_errors_as
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
 
@@ -170,10 +170,8 @@ class MemberAdmission:
     def bury(self, name: str) -> None:
         """Mark an unclean node as fenced, after the administrator has confirmed that its old machine is powered off."""
         if any(node.name == name and node.unclean for node in read_status(self._backend.parsed()).nodes):
-            try:
+            with client_errors_as(Failure):
                 self._backend.client().confirm_fenced(name)
-            except ClientError as error:
-                raise Failure(error.rc, error.text, error.details) from None
 
     def enlist(
         self, name: str, addresses: Sequence[tuple[LinkOffer, str]], *, force: bool, trial: bool = False
@@ -197,10 +195,8 @@ class MemberAdmission:
             retry(lambda: self._change(RemoveNode(name, addresses=self._enlisted.get(name, ()))), GONE_S_MAX, 1)
 
     def _change(self, change: FileChange, *, trial: bool = False) -> None:
-        try:
+        with client_errors_as(Failure):
             problems = self._backend.client().change_files(change, trial=trial).problems
-        except ClientError as error:
-            raise Failure(error.rc, error.text, error.details) from None
         if problems:
             raise Failure(exit_codes.ERROR, "not every member can update its ha.cf:", problems)
 

@@ -8,7 +8,6 @@ from cib.configuration import node_id, voters
 from cib.typed_views.status_view import transient_attributes
 from cib.values.attribute_names import DRILL_STANDBY, REMOVAL
 from cib.values.scalars import is_true
-from crmd.client import ClientError
 from heartbeat.file_changes import FileChange, RemoveNode
 from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
@@ -20,6 +19,7 @@ from manage.actions.nodes import change_attribute, remove_node
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, runs_exclusively, settle
 from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.cib_backend import BackendError, own_name, read_cib
+from manage.common.error_conversion import client_errors_as
 from manage.status.queries import running_on
 
 
@@ -80,9 +80,7 @@ def _transient(context: ProcedureContext, name: str) -> dict[str, str]:
 
 def change_files(context: ProcedureContext, change: FileChange) -> None:
     """Apply a change to the configuration files of all members and reload them. Raise BackendError if it is refused."""
-    try:
+    with client_errors_as(BackendError):
         answer = context.backend.client().change_files(change)
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
     for problem in answer.problems:
         context.warning(f"ha.cf was not updated on {problem}: fix the problem, then run 'crm cluster check' there")

@@ -7,7 +7,6 @@ from contextlib import contextmanager
 
 from msgspec import Struct
 
-from crmd.client import ClientError
 from heartbeat.config.corosync_conf import BadConf, Section
 from heartbeat.corosync import service_control
 from heartbeat.file_changes import MoveAddress
@@ -69,17 +68,14 @@ def remove(context: ProcedureContext, existing: str) -> LinkChange:
 
 @runs_exclusively("'crm cluster address'", idempotent=True)
 def change_address(context: ProcedureContext, old: str, new: str) -> None:
-    """Replace a node's address in the files of the cluster stack. Raises Failure."""
+    """Replace a node's address in the files of the cluster stack. Raises Failure or ClientError."""
     if local_corosync.is_engine():
         _change_corosync_address(context, old, new)
         return
     change, client = MoveAddress(old, new), context.backend.client()
-    try:
-        if any(each.taken.changes for each in client.change_files(change, trial=True).members):
-            require_change_allowed()
-        answer = client.change_files(change)
-    except ClientError as error:
-        raise ProcedureError(error.text, error.details, error.rc) from None
+    if any(each.taken.changes for each in client.change_files(change, trial=True).members):
+        require_change_allowed()
+    answer = client.change_files(change)
     if answer.problems:
         text = "the address was not changed on all members: fix the problem and run the command again"
         raise ProcedureError(text, answer.problems)

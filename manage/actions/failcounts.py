@@ -7,12 +7,12 @@ from cib.document import Document
 from cib.tree.xml import children, descendants
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
-from crmd.client import ClientError
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.nodes import change_attribute, node_element
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 
 
 def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:
@@ -86,10 +86,8 @@ def delete_failcount(backend: Backend, resource: str, node: str, operation: str 
     attributes.
     """
     if backend.live and not backend.is_dry_run:
-        try:
+        with client_errors_as(BackendError):
             backend.client().cleanup(resource, node, operation, interval_ms)
-        except ClientError as error:
-            raise BackendError(error.rc, error.text, error.details) from error
         return
     for where, name, _ in failcounts_of(backend.parsed(), resource, node):
         if (not operation and interval_ms < 0) or failures_of((name,), "", operation, interval_ms):

@@ -10,10 +10,10 @@ from cib.status import is_recorded_failure
 from cib.tree.xml import Element, clone, descendants, parent_of
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import leading_integer
-from crmd.client import ClientError
 from manage.actions.cleanup_targets import check_resource
 from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 from manage.status.reader import read_status
 
 
@@ -29,10 +29,8 @@ def clean_up_failures(backend: Backend, resource: str, node: str = "") -> None:
         _clear_in_file(backend, copy.cib, resource, node)
         return
     under_way = read_status(backend.parsed()).under_way
-    try:
+    with client_errors_as(BackendError):
         backend.client().cleanup(resource, node, limit_ms=max((each.limit_ms for each in under_way), default=0))
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
 
 
 def clean_up_new_failures(backend: Backend, earlier: Element) -> None:

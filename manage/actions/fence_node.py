@@ -11,6 +11,7 @@ from ipc import exit_codes
 from ipc.system.waiting import wait_for
 from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend
+from manage.common.error_conversion import client_errors_as
 from stonith.device import FenceAction
 
 _OUTCOME_S = 180
@@ -69,10 +70,8 @@ def fence_now(backend: Backend, target: str, wait_until_idle: Callable[[], None]
     """Reset a node, and return a description of the result once the other nodes have noticed. Raises ActionError."""
     client = backend.client()
     before = client.state()
-    try:
+    with client_errors_as(ActionError):
         result = request_fencing(client, target)
-    except ClientError as error:
-        raise ActionError(error.rc, error.text, error.details) from error
     if target in before.members:
         # Recovery begins only when the membership changes. Until then, the cluster appears to be idle.
         wait_for(lambda: client.state().view != before.view, _NOTICED_S, _POLL_S)

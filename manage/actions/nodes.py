@@ -11,11 +11,11 @@ from cib.requests import Request
 from cib.status import delete_foreign_attribute, set_transient_attribute
 from cib.tree.xml import Element, children, descendants, new_element, to_line
 from cib.values.attribute_names import REMOVAL
-from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.cib_backend import Backend, BackendError
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.error_conversion import client_errors_as
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
 
@@ -109,10 +109,8 @@ def change_attribute(
 ) -> None:
     """Set a node attribute, or delete it if `value` is None. Raises ActionError or BackendError."""
     if backend.live:
-        try:
+        with client_errors_as(BackendError):
             backend.client().update_attribute(name, value, node=node, lifetime=lifetime, set_name=set_name)
-        except ClientError as error:
-            raise BackendError(error.rc, error.text, error.details) from error
         return
     if lifetime == "reboot":
         _change_status_attribute(backend, node, name, value)

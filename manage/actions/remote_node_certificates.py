@@ -11,6 +11,7 @@ from ipc.files.permissions import confine, make_directory
 from ipc.tool_error import Failure
 from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import file_errors_as_failure
 
 _ORGANISATION = "Pacekeeper remote nodes"
 _COMMON_NAME_BYTES_MAX = 64
@@ -27,11 +28,9 @@ def provide_authority(config: Path) -> None:
     directory = config / DIRECTORY
     if (directory / MEMBER).exists():
         return
-    try:
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot create", directory):
         make_directory(directory, 0o755)
         confine(directory, 0o755)
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {directory}: {error.strerror}") from None
     if not ((directory / CA).exists() and (directory / CA_KEY).exists()):
         ca, key = make_ca(_ORGANISATION)
         write_atomically(directory / CA_KEY, key, 0o600)
@@ -67,7 +66,5 @@ def _signed(directory: Path, name: str, *, server: bool) -> bytes:
 
 
 def _read(path: Path) -> bytes:
-    try:
+    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read", path):
         return path.read_bytes()
-    except OSError as error:
-        raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None

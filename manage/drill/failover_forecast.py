@@ -16,9 +16,9 @@ from msgspec.structs import replace
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.configuration import cluster_options
 from cib.document import Document
-from cib.errors import CibError
 from cib.values.scalars import node_name_key
 from ipc.tool_error import Failure
+from manage.common.error_conversion import cib_errors_as
 from manage.common.suggested_fix import Remedy, advise
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.configuration.fencing_timeline import timeline_of
@@ -151,12 +151,9 @@ class Forecaster:
         """Prepare the simulation. Raises Failure if the scheduler cannot process the CIB."""
         self._document, self._evidence, self._now = document, evidence, now
         options = cluster_options(document)
-        try:
-            with paused_gc():
-                state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
-                self.rehearsal = FailoverSimulation(state, now, options.node_action_limit)
-        except CibError as error:
-            raise Failure(error.rc, error.text, error.details) from None
+        with cib_errors_as(Failure), paused_gc():
+            state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
+            self.rehearsal = FailoverSimulation(state, now, options.node_action_limit)
         self._cluster = cluster = self.rehearsal.cluster
         self._primitives = {each.base_id: each for each in cluster.by_id.values() if not each.children}
         self._voters = [node.name for node in cluster.nodes if not node.is_remote_kind]

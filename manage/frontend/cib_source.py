@@ -23,6 +23,7 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend, FileBackend
 from manage.common.compression import read_file
+from manage.common.error_conversion import file_errors_as_failure
 from manage.history.log_locations import HistorySource, NodeLogs, open_source
 from manage.history.scheduler_inputs import saved_input, saved_inputs
 from manage.status.background_health_results import A_FILE
@@ -151,10 +152,8 @@ class FileOrigin:
         self._stamp: tuple[int, int, int] | None = None
 
     def read(self, known: LoadedCib | None) -> LoadedCib:
-        try:
+        with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read", self._path):
             found = self._path.stat()
-        except OSError as error:
-            raise Failure(exit_codes.NO_INPUT, f"cannot read {self._path}: {error.strerror}") from None
         stamp = (found.st_ino, found.st_mtime_ns, found.st_size)
         if known is None or stamp != self._stamp:
             known = _reading(self._path, self._name, process_zone())

@@ -10,13 +10,13 @@ from msgspec.structs import replace
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
-from cib.errors import CibError
 from cib.values.validation_reports import Report
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions.move_constraints import leftovers
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.error_conversion import cib_errors_as
 from manage.common.suggested_fix import Remedy
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
@@ -134,15 +134,12 @@ class Snapshot:
     def _state(self) -> ClusterState:
         """Return the CIB unpacked as scheduler input. Raises Failure."""
         document = self.reading.document
-        try:
-            with paused_gc():
-                if self.reading.state is not None:
-                    return self.reading.state()
-                if self.is_outline:  # Without their histories, the resources would appear to be stopped.
-                    document = Document.from_bytes(document.to_outline_bytes())
-                return unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
-        except CibError as error:
-            raise Failure(error.rc, error.text, error.details) from None
+        with cib_errors_as(Failure), paused_gc():
+            if self.reading.state is not None:
+                return self.reading.state()
+            if self.is_outline:  # Without their histories, the resources would appear to be stopped.
+                document = Document.from_bytes(document.to_outline_bytes())
+            return unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
 
     @cached_property
     def brief_status(self) -> ClusterStatus:

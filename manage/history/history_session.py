@@ -13,6 +13,7 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.compression import PACKED, plain_name
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.error_conversion import file_errors_as_failure
 from manage.history.log_entry import LogEntry
 from manage.history.log_files import entries_between, merged
 from manage.history.log_locations import HistorySource, NodeLogs
@@ -96,10 +97,8 @@ class HistoryBrowser(Struct):
 
     def _logged(self, since: float, until: float) -> Iterator[LogEntry]:
         streams = [entries_between(node.log, node.name, since, until, node.zone) for node in self.chosen if node.log]
-        try:
+        with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read"):
             yield from merged(streams)
-        except OSError as error:
-            raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
 
     def inputs(self, *, all_times: bool = False) -> list[SavedInput]:
         """Return the saved scheduler inputs of the selected period, oldest first.
@@ -107,10 +106,8 @@ class HistoryBrowser(Struct):
         With `all_times`, ignore the period. Raises Failure.
         """
         since, until = (0, time.time() + LIVE_FRAME_S) if all_times else self.frame
-        try:
+        with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read"):
             found = [kept for node in self.chosen for kept in saved_inputs(node.inputs, node.name, since, until)]
-        except OSError as error:
-            raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
         return sorted(found, key=lambda kept: (kept.at, kept.node, kept.number))
 
     def transitions(self, inputs: list[SavedInput]) -> list[PastTransition]:

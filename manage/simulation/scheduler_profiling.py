@@ -7,8 +7,8 @@ import os
 import time
 
 from ipc import exit_codes
-from ipc.tool_error import Failure
 from manage.common.compression import read_file
+from manage.common.error_conversion import file_errors_as_failure
 from manage.simulation.input_cib import read_document
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
@@ -23,10 +23,8 @@ def profile(directory: str, repeat: int) -> list[tuple[str, float]]:
 
     Raises Failure if a file is unreadable or invalid.
     """
-    try:
+    with file_errors_as_failure(exit_codes.NO_INPUT, "Couldn't read", directory):
         names = sorted(name for name in os.listdir(directory) if name.endswith(".xml"))
-    except OSError as error:
-        raise Failure(exit_codes.NO_INPUT, f"Couldn't read {directory}: {error.strerror}") from None
     return [_measured(os.path.join(directory, name), repeat) for name in names]
 
 

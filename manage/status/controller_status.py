@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from crmd.client_errors import ClientError
 from ipc.status_notices import STARTUP_WAIT, Topic, claim_notices
 from ipc.version import NAME, VERSION
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 from manage.status.pending_actions import describe_pending
 from pengine.explain.availability_types import Service
@@ -76,12 +76,10 @@ def query_controller_status(backend: Backend) -> ControllerStatus | None:
     if not backend.live:
         return None
     client = backend.client()
-    try:
+    with client_errors_as(BackendError):
         state = client.state()
         stack = "corosync" if state.node_ids else NAME
         return ControllerStatus(list(state.advice), fencing_views(client.fence_history()), stack, state.topics)
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
 
 
 def fencing_views(records: tuple[FenceRecord, ...]) -> list[FencingView]:

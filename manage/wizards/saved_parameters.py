@@ -12,6 +12,7 @@ from ipc.files.permissions import make_directory
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.error_conversion import file_errors_as_failure
 from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import configuration_in
 from manage.configuration.undeclared_values import keep_cluster_state
@@ -41,10 +42,8 @@ class ParameterStore:
         path, text = self._path(name), _file_text(wizards, given)
         if path.exists() and not replace:
             raise Failure(exit_codes.ERROR, f"the configuration '{name}' exists: delete it first")
-        try:
+        with file_errors_as_failure(exit_codes.ERROR, "cannot create", path.parent):
             make_directory(path.parent, 0o700)
-        except OSError as error:
-            raise Failure(exit_codes.ERROR, f"cannot create {path.parent}: {error.strerror}") from None
         write_atomically(path, text.encode(), 0o600)
 
     def delete(self, name: str) -> None:

@@ -29,6 +29,7 @@ from manage.actions import cluster_lock
 from manage.actions.fence_device_checks import FencingTest, check_all_devices
 from manage.cib_backend import Backend, LiveBackend
 from manage.common.atomic_files import write_atomically
+from manage.common.error_conversion import client_errors_as
 from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live import node_control
 from manage.drill.live.client_probes import ProbeRunner, plan_probes, verify_probes
@@ -137,10 +138,8 @@ class Drill:
         self._since = self._now()
         # A clock that was ahead leaves records that are dated in the future, so time cannot identify new records.
         self._earlier_incidents = {each.began for each in self._read_incidents() or ()}
-        try:
+        with client_errors_as(Failure):
             self._earlier_fencings = set(self._backend.client().fence_history())
-        except ClientError as error:
-            raise Failure(error.rc, error.text, error.details) from error
 
     def abort(self, why: str) -> None:
         """Request that the drill be aborted and rolled back. This is safe to call from a signal handler."""

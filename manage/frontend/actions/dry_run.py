@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cib.document import Document
-from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.requests import Request, Write
 from cib.schema import validate
 from crmd.client import Client
 from ipc import exit_codes
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import cib_errors_as
 from manage.drill.forecast_inputs import Evidence
 
 
@@ -47,10 +47,8 @@ class MemoryBackend(Backend):
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         before = self.document.version.configuration
-        try:
+        with cib_errors_as(BackendError):
             results = apply_requests(self.document, requests, validator=validate).results
-        except CibError as error:
-            raise BackendError(error.rc, error.text, error.details) from None
         if self.document.version.configuration != before:
             self.writes.append(Write(tuple(requests), force))
         return results

@@ -6,12 +6,13 @@ from collections.abc import Callable
 from functools import partial
 
 from cib.document import Document
-from crmd.client import Client, ClientError
+from crmd.client import Client
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.fence_node import fence_now
 from manage.actions.nodes import change_attribute, end_standby, node_element
 from manage.actions.wait_idle import wait_until_idle
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 from manage.frontend.actions.cib_without_status import WithoutStatus
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.dry_run import MemoryBackend
@@ -33,10 +34,8 @@ def _online(backend: Backend, order: Order, tell: ProgressCallback) -> None:
 
 def _send_request(request: Callable[[Client], object], backend: Backend, order: Order) -> None:
     node_element(read_copy(backend), order.name)
-    try:
+    with client_errors_as(BackendError):
         request(backend.client())
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
 
 
 def _fence(backend: Backend, order: Order, tell: ProgressCallback) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 
-from crmd.client import ClientError
 from manage.actions.cleanup_targets import check_resource
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failure_cleanup import clean_up_failures
@@ -15,6 +14,7 @@ from manage.actions.resource_parameters import find_resource, set_meta_of
 from manage.actions.resource_roles import find_unmanaged, set_promotion
 from manage.actions.restart_with_ban import restart_with_expiring_ban
 from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.actions.cib_without_status import WithoutStatus
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
@@ -73,10 +73,8 @@ def _refresh(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     """Probe a resource again, after the operations in flight have finished."""
     check_resource(read_copy(backend), order.name)
     limit_ms = max((each.limit_ms for each in read_status(backend.parsed()).under_way), default=0)
-    try:
+    with client_errors_as(BackendError):
         done = backend.client().cleanup(order.name, order.node, refresh=True, limit_ms=limit_ms)
-    except ClientError as error:
-        raise BackendError(error.rc, error.text, error.details) from error
     tell(done.text or f"Probing the current state of {order.name}")
 
 
