@@ -21,14 +21,13 @@ from console.view_models.users_and_roles import Groups as GroupsOf
 from console.web.error_responses import API
 from console.web.page_layout_context import Head
 from console.web.page_snapshots import snapshot_for
-from console.web.request_bodies import body_of, form_of
+from console.web.request_bodies import body_of, decode_json, form_of
 from console.web.request_context import context_of
 from console.web.session_revocation import END, AccountOperations, Revocation
 from console.web.template_rendering import render
 from console.web.user_groups import Groups
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from ipc.transport.safe_decoding import from_json
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 
@@ -118,10 +117,7 @@ class AccessRoutes:
         return await self._data(request, lambda snapshot, found: rights(snapshot, found, name))
 
     async def _end_for_program(self, request: Request) -> Response:
-        try:
-            ending = from_json(await body_of(request, _ORDER_BYTES_MAX), Revocation)
-        except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"Invalid request body: {error}") from None
+        ending = decode_json(await body_of(request, _ORDER_BYTES_MAX), Revocation)
         return Response(msgspec.json.encode(await _end_now(request, ending)), media_type="application/json")
 
     async def _data(self, request: Request, answer: Callable[[Snapshot, AccessScreen], object]) -> Response:

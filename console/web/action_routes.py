@@ -6,7 +6,6 @@ GET requests change nothing. Every step is a plain form or link, so the pages wo
 from __future__ import annotations
 
 from collections.abc import Awaitable, Iterable
-from typing import TypeVar
 from urllib.parse import quote
 
 import msgspec
@@ -23,12 +22,11 @@ from console.web.error_responses import API, problem
 from console.web.journal import to_the_journal
 from console.web.page_layout_context import Head
 from console.web.page_snapshots import snapshot_for
-from console.web.request_bodies import body_of, form_of
+from console.web.request_bodies import body_of, decode_json, form_of
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import preview_url, render
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from ipc.transport.safe_decoding import from_json
 from manage.frontend.actions.action_queue import UNDO_JOB, WORKING, ActionQueue, Job, Shown
 from manage.frontend.actions.catalogue import KINDS
 from manage.frontend.actions.definitions import Order
@@ -40,7 +38,6 @@ from manage.frontend.view_models.resources import ResourceStates
 from manage.status.node_patching import BEGIN, EMPTY, MOVING
 from manage.status.resource_location import find_views
 
-Result = TypeVar("Result")
 PROGRAM_S = 100.0
 """How long an API request waits for a preview."""
 _ORDER_BYTES_MAX = 64 << 10
@@ -182,7 +179,7 @@ class ActionRoutes:
     # --- API
 
     async def _preview(self, request: Request) -> Response:
-        order, visitor = await _decoded(request, Order), context_of(request)
+        order, visitor = decode_json(await body_of(request, _ORDER_BYTES_MAX), Order), context_of(request)
 
         async def shown() -> Shown:
             self._order_queue.kind(order, visitor.user)
@@ -194,7 +191,7 @@ class ActionRoutes:
         return await _json_response(request, shown())
 
     async def _act(self, request: Request) -> Response:
-        given = await _decoded(request, Consent)
+        given = decode_json(await body_of(request, _ORDER_BYTES_MAX), Consent)
         return await _json_response(request, self._agreeing.submit(request, given.expect, given.confirm, PROGRAM_S))
 
     async def _job(self, request: Request) -> Response:
@@ -231,15 +228,6 @@ def _order(given: dict[str, str]) -> Order:
         found = f"'{unknown[0]}'" if unknown else "no action"
         raise HTTPException(400, f"Invalid action request: expected {', '.join(known)}, found {found}")
     return Order(**given)
-
-
-async def _decoded(request: Request, kind: type[Result]) -> Result:
-    """Decode a JSON request body. Raises HTTPException."""
-    body = await body_of(request, _ORDER_BYTES_MAX)
-    try:
-        return from_json(body, kind)
-    except msgspec.MsgspecError as error:
-        raise HTTPException(400, f"Invalid request body: {error}") from None
 
 
 # The Fencing page.

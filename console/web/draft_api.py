@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 from starlette.exceptions import HTTPException
@@ -26,18 +25,16 @@ from console.web.api_documents import (
 from console.web.configuration_api import LINES, XML, etag, negotiated_response
 from console.web.draft_route_helpers import DraftContext
 from console.web.error_responses import API, path_of, problem
-from console.web.request_bodies import body_of
+from console.web.request_bodies import body_of, decode_json
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
-from ipc.transport.safe_decoding import from_json
 from manage.common.text_files import text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.cluster_snapshot import Snapshot
 
-Result = TypeVar("Result")
 PROGRAM_S = 100.0
 """How long an API request waits for a draft's preview."""
 DRAFTS = f"{API}v1/drafts"
@@ -140,7 +137,7 @@ class DraftApi:
         if kind not in views:
             raise HTTPException(415, f"Unsupported content type '{kind}': expected one of {', '.join(views)}")
         text = await _text(request)
-        given = _decoded(text, dict[str, str]) if views[kind] == "form" else {"text": text}
+        given = decode_json(text, dict[str, str]) if views[kind] == "form" else {"text": text}
 
         def work(copy: WorkingCopy) -> None:
             if copy.find(name) is None and views[kind] == "text":
@@ -176,7 +173,7 @@ class DraftApi:
 
     async def _decide(self, request: Request) -> Response:
         """Resolve a conflict by keeping the cluster's or the draft's version."""
-        told = _decoded(await _text(request), Resolution)
+        told = decode_json(await _text(request), Resolution)
 
         def work(snapshot: Snapshot) -> None:
             self._room.draft(request).decide(snapshot.copy.base, told.name, told.whose)
@@ -212,7 +209,7 @@ class DraftApi:
 
         If the request has an `If-Match` header, commit only if the header matches the current configuration version.
         """
-        told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
+        told, wanted = decode_json(await _text(request), Commit), request.headers.get("if-match", "*")
         agreement = self._room.order_queue.verify_token(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:
             raise Failure(
@@ -245,13 +242,6 @@ async def _text(request: Request) -> str:
         return text_of(await body_of(request, CONFIGURATION_BYTES_MAX), "the request")
     except Failure as error:
         raise HTTPException(400, error.text) from None
-
-
-def _decoded(text: str, kind: type[Result]) -> Result:
-    try:
-        return from_json(text, kind)
-    except msgspec.MsgspecError as error:
-        raise HTTPException(400, f"Invalid request body: {error}") from None
 
 
 def _json(value: object, status: int = 200) -> Response:

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+from typing import TypeVar
 from urllib.parse import parse_qsl
 
+import msgspec
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from ipc.transport.safe_decoding import from_json
+
+Body = TypeVar("Body")
 READ_S = 10.0
 FORM_BYTES_MAX = 64 << 10
 
@@ -24,6 +29,14 @@ async def body_of(request: Request, most: int) -> bytes:
     except TimeoutError:
         raise HTTPException(408, f"The request took longer than {READ_S:g} s") from None
     return bytes(found)
+
+
+def decode_json(body: bytes | str, kind: type[Body]) -> Body:
+    """Decode a JSON request body. Raises HTTPException."""
+    try:
+        return from_json(body, kind)
+    except msgspec.MsgspecError as error:
+        raise HTTPException(400, f"Invalid request body: {error}") from None
 
 
 async def form_of(request: Request, most: int = FORM_BYTES_MAX) -> dict[str, str]:

@@ -19,14 +19,13 @@ from console.background_computations import BackgroundResults
 from console.web.action_confirmation import PATIENCE_S
 from console.web.error_responses import API, problem
 from console.web.page_layout_context import Head
-from console.web.request_bodies import body_of
+from console.web.request_bodies import body_of, decode_json
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import render
 from console.what_if.injected_events import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
 from console.what_if.scenario_simulation import Supposed, simulate_scenario
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from ipc.transport.safe_decoding import from_json
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 
@@ -91,10 +90,7 @@ class SimulatorRoutes:
         return HTMLResponse(await self._engine.run(make), status)
 
     async def _simulate_json(self, request: Request) -> Response:
-        try:
-            asked = from_json(await body_of(request, _BYTES_MAX), Question)
-        except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"Invalid request body: {error}") from None
+        asked = decode_json(await body_of(request, _BYTES_MAX), Question)
         try:
             found = await self._find(context_of(request), asked.steps, asked.explain, PROGRAM_S)
             if found is None:
