@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from crmd.client_errors import ClientError
 from crmsh.levels.operation import node
 from crmsh.shell import crm
 from tests.unit.crmsh.samples import TWO_NODES
@@ -43,6 +44,17 @@ def test_internal_error_prints_one_line_and_the_session_continues(
     assert "Traceback" in kept.read_text()
     assert "node server" in kept.read_text()
     assert kept.stat().st_mode & 0o777 == 0o600
+
+
+def test_request_that_the_controller_rejects_is_not_reported_as_a_bug(
+    cib: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def rejected(*_: object) -> None:
+        raise ClientError(1, "the request was rejected", ("  the reason",))
+
+    monkeypatch.setattr(node, "read_copy", rejected)
+    assert crm.main(["node", "server"]) == 1
+    assert capsys.readouterr().err == "ERROR: the request was rejected\n  the reason\n"
 
 
 def test_debug_shows_the_traceback(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
