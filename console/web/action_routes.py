@@ -179,7 +179,8 @@ class ActionRoutes:
     # --- API
 
     async def _preview(self, request: Request) -> Response:
-        order, visitor = decode_json(await body_of(request, _ORDER_BYTES_MAX), Order), context_of(request)
+        order = decode_json(await body_of(request, _ORDER_BYTES_MAX), Order)
+        visitor = context_of(request)
 
         async def shown() -> Shown:
             self._order_queue.kind(order, visitor.user)
