@@ -18,6 +18,8 @@ try:
 except ImportError:
     from hashlib import md5
 
+_CONTROL_REFERENCES = {chr(code): f"&#x{code:02X};" for code in (*range(0x20), 0x7F)}
+_ESCAPES = str.maketrans({"<": "&lt;", ">": "&gt;", "&": "&amp;", '"': "&quot;", **_CONTROL_REFERENCES})
 FEATURE_SET = "3.20.5"
 """The Pacemaker feature set that Pacekeeper implements."""
 
@@ -65,7 +67,7 @@ def filter_parameters(attributes: Mapping[str, str], interval_ms: int) -> dict[s
 def digest_parameters(parameters: Mapping[str, str]) -> str:
     """Return the digest of the parameters, whatever their order."""
     parts = [" <parameters"]
-    parts.extend(f' {name}="{_escape(parameters[name])}"' for name in sorted(parameters))
+    parts.extend(f' {name}="{parameters[name].translate(_ESCAPES)}"' for name in sorted(parameters))
     parts.append("/>\n")
     digest: str = md5("".join(parts).encode(), usedforsecurity=False).hexdigest()
     return digest
@@ -111,21 +113,3 @@ def _is_fencing_framework(name: str) -> bool:
     if name in _FENCING_FRAMEWORK:
         return True
     return name.startswith("pcmk_") and name.endswith(("_action", "_timeout", "_retries"))
-
-
-def _escape(value: str) -> str:
-    parts: list[str] = []
-    for character in value:
-        if character == "<":
-            parts.append("&lt;")
-        elif character == ">":
-            parts.append("&gt;")
-        elif character == "&":
-            parts.append("&amp;")
-        elif character == '"':
-            parts.append("&quot;")
-        elif character < " " or character == "\x7f":
-            parts.append(f"&#x{ord(character):02X};")
-        else:
-            parts.append(character)
-    return "".join(parts)

@@ -1,8 +1,8 @@
 """The import plan: the resources, constraints and options derived from haresources, and their CIB XML."""
 
-import html
-
 import msgspec
+
+from ipc.text.xml_escaping import quote_xml_attribute as _quoted
 
 
 class PlannedOperation(msgspec.Struct, frozen=True):
@@ -137,9 +137,3 @@ def _pairs(prefix: str, pairs: tuple[tuple[str, str], ...]) -> str:
         f"<nvpair id={_quoted(f'{prefix}-{name}')} name={_quoted(name)} value={_quoted(value)}/>"
         for name, value in pairs
     )
-
-
-def _quoted(text: str) -> str:
-    """Quote `text` as an XML attribute value. Tabs and newlines are escaped so that they survive parsing."""
-    escaped = html.escape(text, quote=True)
-    return '"' + escaped.replace("\n", "&#10;").replace("\r", "&#13;").replace("\t", "&#9;") + '"'

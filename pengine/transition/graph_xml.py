@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ipc.text.xml_escaping import quote_xml_attribute
 from pengine.graph import Action, Graph, Synapse
 
 
@@ -18,8 +19,8 @@ def graph_to_xml(graph: Graph) -> str:
 
 def _header(graph: Graph) -> str:
     parts = [
-        f'cluster-delay="{escape(graph.cluster_delay)}"',
-        f'fencing-timeout="{escape(graph.stonith_timeout)}"',
+        f"cluster-delay={quote_xml_attribute(graph.cluster_delay)}",
+        f"fencing-timeout={quote_xml_attribute(graph.stonith_timeout)}",
         f'failed-stop-offset="{graph.failed_stop_offset}"',
         f'failed-start-offset="{graph.failed_start_offset}"',
     ]
@@ -63,7 +64,7 @@ def _element(action: Action) -> str:
         ("router_node", action.router_node),
         ("shutdown-lock", None if action.shutdown_lock is None else str(action.shutdown_lock)),
     ]
-    return action.kind + "".join(f' {name}="{escape(value)}"' for name, value in pairs if value is not None)
+    return action.kind + "".join(f" {name}={quote_xml_attribute(value)}" for name, value in pairs if value is not None)
 
 
 def _write_action(action: Action, lines: list[str]) -> None:
@@ -77,45 +78,30 @@ def _write_action(action: Action, lines: list[str]) -> None:
             ("provider", resource.provider),
             ("type", resource.type),
         ]
-        text = "".join(f' {name}="{escape(value)}"' for name, value in pairs if value)
+        text = "".join(f" {name}={quote_xml_attribute(value)}" for name, value in pairs if value)
         children.append(f"        <{resource.tag}{text}/>")
     if action.attributes is not None:
-        text = "".join(f' {name}="{escape(value)}"' for name, value in sorted(action.attributes.items()))
+        text = "".join(f" {name}={quote_xml_attribute(value)}" for name, value in sorted(action.attributes.items()))
         if action.parameters:
             children.append(f"        <attributes{text}>")
             children.extend(
-                f'          <param name="{escape(name)}" value="{escape(value)}"/>' for name, value in action.parameters
+                f"          <param name={quote_xml_attribute(name)} value={quote_xml_attribute(value)}/>"
+                for name, value in action.parameters
             )
             children.append("        </attributes>")
         else:
             children.append(f"        <attributes{text}/>")
     if action.downed is not None:
         children.append("        <downed>")
-        children.extend(f'          <node id="{escape(node)}"/>' for node in action.downed)
+        children.extend(f"          <node id={quote_xml_attribute(node)}/>" for node in action.downed)
         children.append("        </downed>")
     if action.maintenance is not None:
         children.append("        <maintenance>")
         children.extend(
-            f'          <node id="{escape(node)}" node_in_maintenance="{value}"/>' for node, value in action.maintenance
+            f'          <node id={quote_xml_attribute(node)} node_in_maintenance="{value}"/>'
+            for node, value in action.maintenance
         )
         children.append("        </maintenance>")
     lines.append(f"      <{_element(action)}>")
     lines.extend(children)
     lines.append(f"      </{action.kind}>")
-
-
-def escape(value: str) -> str:
-    """Escape a string for use as an XML attribute value."""
-    if not any(character in value for character in '&<>"\n\r\t'):
-        return value
-    for plain, entity in (
-        ("&", "&amp;"),
-        ("<", "&lt;"),
-        (">", "&gt;"),
-        ('"', "&quot;"),
-        ("\n", "&#10;"),
-        ("\r", "&#13;"),
-        ("\t", "&#9;"),
-    ):
-        value = value.replace(plain, entity)
-    return value
