@@ -11,13 +11,13 @@ import asyncio
 import re
 from collections.abc import Callable
 from contextlib import suppress
-from ipaddress import ip_address
 from pathlib import Path
 
 from cib.configuration import DEFAULT_CLUSTER_NAME, cluster_options, nodes
 from cib.document import Document
 from ipc.files.atomic_write import replace_file
 from ipc.log.record import Note
+from ipc.text.address_parsing import parse_address
 
 PLACED = Path("/var/lib/pacekeeper/pacemaker-is-put-aside")
 """A marker file that exists while Pacekeeper's commands replace those of Corosync and Pacemaker on this machine."""
@@ -131,7 +131,5 @@ def _is_placeholder(text: str) -> bool:
 
 
 def _is_loopback(address: str) -> bool:
-    try:
-        return ip_address(address).is_loopback
-    except ValueError:
-        return address == "localhost"
+    parsed = parse_address(address)
+    return address == "localhost" if parsed is None else parsed.is_loopback

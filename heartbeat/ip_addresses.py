@@ -5,9 +5,11 @@ machines, so nodes exchange and compare addresses without the zone. The zone is 
 """
 
 from collections.abc import Iterable, Sequence
-from ipaddress import IPv4Address, IPv6Address, ip_address
+from ipaddress import IPv4Address, IPv6Address
 
 import msgspec
+
+from ipc.text.address_parsing import parse_address
 
 UDP_HEADER_BYTES, TCP_HEADER_BYTES = 8, 20
 _LINK_LOCAL_BITS = 10
@@ -16,10 +18,7 @@ _NETWORK_BITS = 64
 
 def parsed(word: str) -> IPv4Address | IPv6Address | None:
     """Parse an IP address, ignoring its zone. Return None for a host name."""
-    try:
-        return ip_address(without_zone(word))
-    except ValueError:
-        return None
+    return parse_address(without_zone(word))
 
 
 def is_ipv6(word: str) -> bool:

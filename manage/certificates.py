@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
-from ipaddress import ip_address
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -20,6 +19,8 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from ipc.text.address_parsing import parse_address
 
 VALID_DAYS = 20 * 365
 """Deliberately long. Access is revoked by editing a file, so an expiry would only break tools unexpectedly."""
@@ -128,10 +129,8 @@ def _alternatives(names: Sequence[str]) -> x509.SubjectAlternativeName:
 
 
 def _general(name: str) -> x509.GeneralName:
-    try:
-        return x509.IPAddress(ip_address(name))
-    except ValueError:
-        return x509.DNSName(name)
+    address = parse_address(name)
+    return x509.DNSName(name) if address is None else x509.IPAddress(address)
 
 
 def _issue(

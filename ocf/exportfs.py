@@ -4,7 +4,6 @@ It accepts the parameters of the exportfs agent in resource-agents, so existing 
 reads the export table directly, but changes it only through exportfs(8).
 """
 
-import ipaddress
 import os
 import re
 import socket
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ipc.system.programs import ProgramNotFound, run_program
+from ipc.text.address_parsing import parse_address
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
@@ -81,11 +81,7 @@ def _find_export(wanted: Export, table: Collection[Export]) -> Export | None:
 
 def _is_host(client: str) -> bool:
     """Return whether a client specification is a single host, as opposed to a network, wildcard or netgroup."""
-    try:
-        ipaddress.ip_address(client)
-    except ValueError:
-        return not any(sign in client for sign in "*?[/@:")
-    return True
+    return parse_address(client) is not None or not any(sign in client for sign in "*?[/@:")
 
 
 # Agent actions

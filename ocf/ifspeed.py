@@ -3,10 +3,10 @@
 It accepts the parameters of Pacemaker's ifspeed agent.
 """
 
-import ipaddress
 import sys
 from pathlib import Path
 
+from ipc.text.address_parsing import parse_address
 from ipc.text.integer_parsing import is_number
 from ocf import agent
 from ocf.agent import Agent, Call, Exit, Parameter, fail
@@ -84,11 +84,8 @@ def _interface(call: Call) -> str:
 def _validate(call: Call) -> None:
     node_attributes.require_name(call.text("name"))
     seconds(call, "dampen")
-    if not call.text("iface"):
-        try:
-            ipaddress.ip_address(call.text("ip"))
-        except ValueError:
-            fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is not an IP address. Set either iface or ip")
+    if not call.text("iface") and parse_address(call.text("ip")) is None:
+        fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is not an IP address. Set either iface or ip")
 
 
 def _update(call: Call) -> Exit:

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import msgspec
 
+from ipc.text.address_parsing import parse_address
 from ipc.text.config_file_errors import Problem, Severity, checked_lines, has_errors, is_plain
 
 FILE_BYTES_MAX = 256 * 1024
@@ -346,19 +347,11 @@ def _prefix(part: str) -> int:
 
 
 def _is_address(word: str) -> bool:
-    try:
-        ipaddress.IPv4Address(word)
-    except ValueError:
-        return False
-    return True
+    return isinstance(parse_address(word), ipaddress.IPv4Address)
 
 
 def _is_ipv6(word: str) -> bool:
-    try:
-        ipaddress.IPv6Address(word)
-    except ValueError:
-        return False
-    return True
+    return isinstance(parse_address(word), ipaddress.IPv6Address)
 
 
 def _hint(name: str) -> str:

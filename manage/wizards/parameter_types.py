@@ -5,10 +5,11 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable
-from ipaddress import IPv4Address, ip_address
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
-from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
+from cib.values.scalars import interval_ms_or, is_false, is_true
+from ipc.text.address_parsing import parse_address
 from ocf.lib.http_client import PageError, read_address, read_url
 
 _ID = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
@@ -20,18 +21,6 @@ class ValueKind(NamedTuple):
 
     expected: str
     accepts: Callable[[str], bool]
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ip_address(text)
-    except ValueError:
-        return False
-    return True
-
-
-def _is_ipv4_address(text: str) -> bool:
-    return _is_address(text) and isinstance(ip_address(text), IPv4Address)
 
 
 def pairs(text: str) -> list[tuple[str, str]]:
@@ -63,14 +52,6 @@ def _is_service(text: str) -> bool:
     return bool(_ID.fullmatch(text.removesuffix(":Promoted")))
 
 
-def _is_time(text: str) -> bool:
-    try:
-        parse_interval_ms(text)
-    except ValueFormatError:
-        return False
-    return True
-
-
 def _is_number(text: str) -> bool:
     return text.isascii() and text.isdigit()
 
@@ -82,8 +63,8 @@ KINDS = {
         lambda text: bool(_ID.fullmatch(text)),
     ),
     "node": ValueKind("the name of a node", lambda text: not any(char.isspace() for char in text)),
-    "ip_address": ValueKind("an IPv4 or IPv6 address", _is_address),
-    "ipv4_address": ValueKind("an IPv4 address", _is_ipv4_address),
+    "ip_address": ValueKind("an IPv4 or IPv6 address", lambda text: parse_address(text) is not None),
+    "ipv4_address": ValueKind("an IPv4 address", lambda text: isinstance(parse_address(text), IPv4Address)),
     "node_map": ValueKind("one NODE:VALUE pair per node, separated by ';'", _is_node_map),
     "service": ValueKind("a resource ID, or the ID of a promotable clone followed by ':Promoted'", _is_service),
     "units": ValueKind("one or more systemd units, separated by commas", _parses(unit_names)),
@@ -93,7 +74,7 @@ KINDS = {
     "integer": ValueKind("a whole number", _is_number),
     "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
     "path": ValueKind("an absolute path", lambda text: text.startswith("/")),
-    "time": ValueKind("a duration such as 30s or 5min", _is_time),
+    "time": ValueKind("a duration such as 30s or 5min", lambda text: interval_ms_or(text, -1) >= 0),
     "replication_mode": ValueKind("sync, strict or async", lambda text: text in ("sync", "strict", "async")),
     "boolean": ValueKind("yes or no", lambda text: is_true(text) or is_false(text)),
 }

@@ -7,11 +7,11 @@ virtual IP. Host names are resolved in /etc/hosts only: a stop must not wait for
 import glob
 import re
 from collections.abc import Iterator
-from ipaddress import ip_address
 from typing import NamedTuple
 
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.node_name import host_name, local_node_name
+from ipc.text.address_parsing import parse_address
 from ocf.lib.system_config_files import read_all, rows
 
 _IFUPDOWN = ("/etc/network/interfaces", "/etc/network/interfaces.d/*")
@@ -64,10 +64,8 @@ _BACKUP_SUFFIXES = ("~", ".bak", ".old", ".orig", ".rpmnew", ".rpmsave")
 
 def canonical(text: str) -> str:
     """Return an address in standard notation, without zone, prefix length or gateway. Return "" for other text."""
-    try:
-        return str(ip_address(re.split(r"[%/,;]", text.strip())[0]))
-    except ValueError:
-        return ""
+    address = parse_address(re.split(r"[%/,;]", text.strip())[0])
+    return "" if address is None else str(address)
 
 
 def static_addresses() -> Iterator[Assignment]:

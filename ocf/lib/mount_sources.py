@@ -4,8 +4,9 @@ Mount helpers rewrite sources. For example, they replace the names of Ceph monit
 slashes. A difference therefore counts only if both sides use the same notation. If in doubt, they are considered equal.
 """
 
-import ipaddress
 from collections.abc import Collection
+
+from ipc.text.address_parsing import parse_address
 
 NETWORK = frozenset({"nfs", "nfs4", "efs", "cifs", "smbfs", "smb3", "ceph", "glusterfs", "lustre", "rozofs", "cvfs"})
 """Network filesystem types, whose server may be unresponsive."""
@@ -79,7 +80,7 @@ def _is_other_host(one: str, other: str) -> bool:
     For an address and a name, this is unknown, so the result is False. A short name is compared with the first label of
     a fully qualified name.
     """
-    addresses = [_address(name) for name in (one, other)]
+    addresses = [parse_address(name.strip("[]").partition("%")[0]) for name in (one, other)]
     if None not in addresses:
         return addresses[0] != addresses[1]
     if any(addresses):
@@ -88,10 +89,3 @@ def _is_other_host(one: str, other: str) -> bool:
     if all("." in name for name in names):
         return names[0] != names[1]
     return names[0].partition(".")[0] != names[1].partition(".")[0]
-
-
-def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
-    try:
-        return ipaddress.ip_address(text.strip("[]").partition("%")[0])
-    except ValueError:
-        return None

@@ -8,10 +8,10 @@ import os
 import re
 import shutil
 from collections.abc import Callable, Sequence
-from ipaddress import ip_address
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
+from ipc.text.address_parsing import parse_address
 from ocf import processes
 from ocf.agent import Call, Exit, fail
 from ocf.lib.missing_packages import fail_not_installed
@@ -115,9 +115,7 @@ def _with_source_address(address: str, directory: Path, command: Sequence[str]) 
     sm-notify rejects a source address that does not resolve to a host name. The command therefore runs with a private
     copy of /etc/hosts that has an entry for the address.
     """
-    try:
-        ip_address(address)
-    except ValueError:
+    if parse_address(address) is None:
         return [*command, "-v", address]
     hosts = directory / "hosts"
     hosts.write_bytes(_HOSTS.read_bytes() + f"\n{address} {address}\n".encode())
