@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 
 from cib.catalogue.option_definition import Setting
 from cib.values.scalars import ValueFormatError, parse_boolean, parse_interval_ms, parse_score
+from ipc.text.formatting import join_words
 
 _BY_PARSER: dict[str, Callable[[str], object]] = {
     "boolean": parse_boolean,
@@ -22,12 +23,6 @@ _BY_FORM = {
 }
 
 
-def any_of(words: Iterable[str]) -> str:
-    """Join words in the form `a, b or c`."""
-    *most, last = words
-    return f"{', '.join(most)} or {last}" if most else last
-
-
 def problem(setting: Setting, value: str) -> str:
     """Return a description of the expected format if the value is invalid, or else an empty string."""
     parse = _BY_PARSER.get(setting.kind)
@@ -41,5 +36,5 @@ def problem(setting: Setting, value: str) -> str:
         return expected
     known = (word.lower() for word in (*setting.words, *setting.old_words))
     if setting.words and value.lower() not in known:
-        return any_of(setting.words)
+        return join_words(setting.words, "or")
     return ""

@@ -27,6 +27,7 @@ from cib.validation.relax_ng_patterns import (
 )
 from cib.values.validation_reports import REPORTS_MAX, Report
 from cib.values.xml_element_interface import Element, name_of
+from ipc.text.formatting import join_words
 
 ELEMENTS_MAX = 20_000
 """The maximum number of elements examined per document, to bound the cost."""
@@ -119,7 +120,7 @@ class _Explanation:
         elif allowed:
             text = (
                 f"this element is not allowed {where} at this position; allowed: "
-                f"{_listed(allowed)}{_suggestion(name_of(element), allowed)}"
+                f"{join_words(allowed)}{_suggestion(name_of(element), allowed)}"
             )
         else:
             text = f"no further element is allowed {where}"
@@ -130,7 +131,7 @@ class _Explanation:
         if not known:
             allowed = sorted({each.name for each in _open_attributes(opened) if each.name})
             others = (
-                f"other allowed attributes: {_listed(allowed)}"
+                f"other allowed attributes: {join_words(allowed)}"
                 if allowed
                 else ("the element accepts no further attributes")
             )
@@ -138,7 +139,7 @@ class _Explanation:
             self._report(element, "schema.attribute", text, name)
             return
         expected = list(dict.fromkeys(words for each in known for words in described(each.content)))
-        text = f"attribute '{name}' has the value '{value}', expected {_listed(expected, 'or')}"
+        text = f"attribute '{name}' has the value '{value}', expected {join_words(expected, 'or')}"
         text += _suggestion(value, expected)
         self._report(element, "schema.value", text, name, value)
 
@@ -246,18 +247,12 @@ def _few(alternatives: Iterable[_Names]) -> list[_Names]:
     return sorted(dict.fromkeys(alternatives), key=len)[:_ALTERNATIVES_MAX]
 
 
-def _listed(names: list[str], last: str = "and") -> str:
-    if len(names) <= 1:
-        return "".join(names)
-    return f"{', '.join(names[:-1])} {last} {names[-1]}"
-
-
 def _quoted(names: _Names) -> str:
-    return _listed([f"'{name}'" for name in names])
+    return join_words([f"'{name}'" for name in names])
 
 
 def _tags(names: _Names) -> str:
-    return _listed([f"<{name}>" for name in names])
+    return join_words([f"<{name}>" for name in names])
 
 
 def _suggestion(word: str, known: list[str]) -> str:

@@ -11,6 +11,7 @@ from cib.document import Document
 from console.what_if.injected_events import LOST, STEPS_MAX, Supposition, inject_event
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.drill.failover_forecast import abbreviated_list
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.simulation.editable_status import StatusCopy
 from manage.simulation.placement_explanation import text_lines
@@ -86,7 +87,7 @@ def simulate_scenario(snapshot: Snapshot, steps: Sequence[Supposition], explain:
         ),
         *(
             [
-                f"These services would be interrupted: {_some(disturbed)}. Set resource-stickiness to keep "
+                f"These services would be interrupted: {abbreviated_list(disturbed)}. Set resource-stickiness to keep "
                 "services in place"
             ]
             if disturbed
@@ -126,7 +127,7 @@ def _sentence(
     if not steps:
         return "No events have been added yet to the simulation"
     if missing:
-        return f"No: {_some(missing)} would be down"
+        return f"No: {abbreviated_list(missing)} would be down"
     if waits:
         return f"Not automatically: no device can fence {', '.join(waits)}, so failover would need an administrator"
     if disturbed:
@@ -135,10 +136,6 @@ def _sentence(
         )
         return f"Yes, but {which} would be interrupted"
     return f"Yes: all running services would survive{', some after failover' if moved else ''}"
-
-
-def _some(names: list[str]) -> str:
-    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
 def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposition], missing: list[str]) -> list[str]:

@@ -6,7 +6,7 @@ from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
 from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
-from cib.catalogue.value_checks import any_of
+from ipc.text.formatting import join_words
 
 _VALUES = {
     "boolean": "true or false",
@@ -64,7 +64,7 @@ def option_page(name: str) -> str:
 def _describe(setting: Setting, name: str, what: str, ways: tuple[str, ...]) -> str:
     lines = [f"{name}: {what}", "", f"{setting.short[:1].upper()}{setting.short[1:]}."]
     lines += [setting.more] if setting.more else []
-    lines += ["", f"Value: {any_of(setting.words) if setting.words else _VALUES.get(setting.kind, 'text')}"]
+    lines += ["", f"Value: {join_words(setting.words, 'or') if setting.words else _VALUES.get(setting.kind, 'text')}"]
     lines += [f"Default: {setting.default}"] if setting.default else []
     others = [other for other in setting.names if other != name]
     lines += [f"Also called: {', '.join(others)}"] if others else []

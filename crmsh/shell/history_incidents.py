@@ -18,6 +18,7 @@ from crmd.incidents.records import Incident
 from crmsh.invocation.json_output import json_text
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
+from ipc.text.formatting import align_columns
 from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import known_nodes
 from manage.common.compression import read_file
@@ -121,9 +122,8 @@ def _table(found: list[account.Availability]) -> Iterable[str]:
         away = account.format_bounds(each.away_at_least_s * 1000, each.away_at_most_s * 1000)
         percent = f"{each.percent_at_least:.4f} to {each.percent_at_most:.4f} %" if each.outages else "100 %"
         rows.append((each.service, count, away, percent))
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row, causes in zip(rows, [[], *map(_causes, found)], strict=True):
-        yield "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+    for row, line, causes in zip(rows, align_columns(rows), [[], *map(_causes, found)], strict=True):
+        yield line
         yield from (f"    {cause}" for cause in causes[:CAUSES_MAX])
         if causes[CAUSES_MAX:]:
             yield f"    and {len(causes) - CAUSES_MAX} more: 'crm history incidents {row[0]}'"

@@ -10,6 +10,7 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.links import Mcast
 from heartbeat.file_changes import Setting
 from heartbeat.ip_addresses import is_ipv6, without_zone
+from ipc.text.formatting import join_words
 
 STARTUP_ONLY = ("auto_failback", "wait_for_all")
 """Directives that are used only at startup. A change to them never calls for restarting a running node."""
@@ -73,8 +74,5 @@ def differences(values: Mapping[str, Mapping[str, str]]) -> Iterator[tuple[str, 
             odd = [node for _, nodes in others for node in nodes]
             told = ", ".join(value for value, _ in others)
             has = "has" if len(odd) == 1 else "have"
-            yield name, f"{_listed(odd)} {has} a different {name} setting from {_listed(most)} ({told}, not {usual})"
-
-
-def _listed(nodes: list[str]) -> str:
-    return f"{', '.join(nodes[:-1])} and {nodes[-1]}" if nodes[1:] else nodes[0]
+            text = f"{join_words(odd)} {has} a different {name} setting from {join_words(most)} ({told}, not {usual})"
+            yield name, text

@@ -1,1 +1,1 @@
-"""Text helpers for integers, encodings, XML escaping and error messages."""
+"""Text helpers for integers, addresses, lists, tables, encodings, XML escaping and error messages."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
+from ipc.text.formatting import align_columns
 from manage.common.durations import human_duration
 from manage.drill.failover_forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
 from manage.replication.replica_sync_state import Sync
@@ -105,8 +106,7 @@ def details(loss: Loss, now: int) -> Iterator[str]:
 
 def columns(rows: Sequence[Sequence[str]]) -> list[str]:
     """Align rows of cells in columns. An empty cell is shown as a dash."""
-    widths = [max(len(cell) for cell in column) for column in zip(*rows, strict=True)]
-    return ["  ".join((c or "-").ljust(width) for c, width in zip(row, widths, strict=True)).rstrip() for row in rows]
+    return align_columns([[cell or "-" for cell in row] for row in rows])
 
 
 def places(nodes: Sequence[str], hosts: Mapping[str, str]) -> list[str]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ipc.text.formatting import join_words
 from manage.history.log_entry import LogEntry
 
 NAMED_MAX = 4
@@ -112,7 +113,5 @@ def _clause(fate: ResourceOutcome, names: list[str]) -> str:
 def listed(names: Iterable[str]) -> str:
     """Join names as `a, b and c`, abbreviating a long list."""
     every = list(names)
-    shown, more = every[:NAMED_MAX], len(every) - NAMED_MAX
-    if more > 0:
-        return f"{', '.join(shown)} and {more} more"
-    return " and ".join([", ".join(shown[:-1]), shown[-1]] if len(shown) > 1 else shown)
+    more = len(every) - NAMED_MAX
+    return join_words([*every[:NAMED_MAX], f"{more} more"] if more > 0 else every)

@@ -8,6 +8,7 @@ from functools import cache
 from msgspec import Struct
 
 from cib.tree.xml import MalformedXml, parse_xml
+from ipc.text.formatting import join_words
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.language import grammar_terminals
 from manage.language.constraint_parsing import TransformError
@@ -132,8 +133,7 @@ def _syntax_hint(word: str, accepted: list[str]) -> str:
 
 
 def _listed(names: list[str], limit: int = 6) -> str:
-    shown = names[:limit] + (["…"] if len(names) > limit else [])
-    return shown[0] if len(shown) == 1 else ", ".join(shown[:-1]) + " or " + shown[-1]
+    return join_words(names[:limit] + (["…"] if len(names) > limit else []), "or")
 
 
 def _raw_xml(words: list[Word], line: str) -> RawXml:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import base_name
 from ipc.status_notices import claim_notices
+from ipc.text.formatting import abbreviated, join_words
 from manage.common.suggested_fix import Remedy, advise
 from manage.simulation.inactive_resources import PLANNED, InactiveReason
 from manage.simulation.placement_explanation import describe_first_cause
@@ -195,5 +196,4 @@ def _is_not_run(resource: ResourceView) -> bool:
 
 def listed(names: list[str]) -> str:
     """Join names as `a, b and c`, abbreviating a long list."""
-    shown = names if len(names) <= _SHOWN_MAX + 1 else [*names[:_SHOWN_MAX], f"{len(names) - _SHOWN_MAX} more"]
-    return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])} and {shown[-1]}"
+    return join_words(abbreviated(names, _SHOWN_MAX))

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from cib.values.attribute_names import LEFT_RUNNING, base_name
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import INFINITY, leading_integer, score_or
+from ipc.text.formatting import abbreviated, join_words
 from pengine.constants import BUNDLE, CLONE, IN_GRAPH, PRIMITIVE, PROMOTED, PSEUDO, STOPPED
 from pengine.document.cluster_state import HistoryEntry
 from pengine.document.constraints import ColocationDefinition
@@ -581,6 +582,4 @@ def _unique(names: Iterable[str]) -> tuple[str, ...]:
 
 
 def _listed(names: Iterable[str]) -> str:
-    every = list(names)
-    shown = every if len(every) <= _NAMED_MAX + 1 else [*every[:_NAMED_MAX], f"{len(every) - _NAMED_MAX} more"]
-    return " and ".join([", ".join(shown[:-1]), shown[-1]] if len(shown) > 1 else shown)
+    return join_words(abbreviated(list(names), _NAMED_MAX))

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
+from ipc.text.formatting import align_columns
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.drill.failover_forecast import Fate
 from manage.drill.fencing_reset import plan_reset, require_safe, reset_node
@@ -41,8 +42,7 @@ def table(found: FencingTest) -> list[str]:
     for node, watchdog in found.watchdogs.items():
         answer = {True: watchdog.text, False: "FAILED", None: f"not checked: {watchdog.text}"}[watchdog.ok]
         rows.append(("watchdog", node, node, answer, "-"))
-    widths = [max(len(row[column]) for row in rows) for column in range(len(_HEAD))]
-    return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
+    return align_columns(rows)
 
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:

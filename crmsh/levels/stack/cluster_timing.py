@@ -15,6 +15,7 @@ from heartbeat.file_changes import TimesNow
 from host.corosync import local_corosync
 from host.stack import failure_detection
 from ipc import exit_codes
+from ipc.text.formatting import align_columns
 from manage.actions.heartbeat_timing import (
     keepalive_for,
     measure,
@@ -110,8 +111,7 @@ def _table(nodes: Mapping[str, TimesNow]) -> str:
         trip = f"{worst.round_trip_us / 1000:.1f} ms to {worst.peer}" if worst.peer else "-"
         measured = human_duration(worst.measured_ms // 1000)
         rows.append((name, f"{times.keepalive_ms}ms", f"{times.deadtime_ms}ms", measured, pause, trip))
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+    return "\n".join(align_columns(rows))
 
 
 def _setting(deadtime_ms: int) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Unmet
 from host.health.service_files.differences import compare, file_with_fixed_address, summarised
 from host.health.service_files.items import NodeStates
+from ipc.text.formatting import abbreviated
 from lrmd.execution_outcome import printable
 from manage.common.suggested_fix import advise
 from manage.status.failover_readiness import DIFFERENCE, Effect, FailoverReason
@@ -80,8 +81,7 @@ class NodeComparison:
         for each in () if is_running else (each for each in found if each.change == "not-checked"):
             yield FailoverReason("not-checked", "files", printable(each.text), resource)
         texts = [each.text for each in found if each.change != "not-checked" and each.name not in known]
-        if len(texts) > _DIFFERENCES_MAX + 1:
-            texts[_DIFFERENCES_MAX:] = [f"{len(texts) - _DIFFERENCES_MAX} more differences"]
+        texts = abbreviated(texts, _DIFFERENCES_MAX, "more differences")
         remedy = advise("List the differences", "crm resource diff-files", service)
         for text in texts:
             yield FailoverReason("warns" if is_running else "blocks", DIFFERENCE, printable(text), resource, remedy)

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from host.health.failover.comparison import REMEDIES
+from ipc.text.formatting import abbreviated
 from manage.common.suggested_fix import Remedy
 from manage.status.failover_readiness import DIFFERENCE, FailoverReason, ServiceFailover
 from manage.status.health_finding import PARTLY_CHECKED, RISK, UNSEEN, WELL, Finding
@@ -86,8 +87,7 @@ def _statement(
 ) -> _Statement:
     nodes = nodes or tuple(dict.fromkeys(node for each in reasons for node in each.nodes))
     texts = list(dict.fromkeys(_located(each, nodes) for each in reasons))
-    if len(texts) > _REASONS_MAX + 1:
-        texts[_REASONS_MAX:] = [f"{len(texts) - _REASONS_MAX} more reasons"]
+    texts = abbreviated(texts, _REASONS_MAX, "more reasons")
     remedy = next((each.remedy for each in reasons if each.remedy is not None), None)
     return _Statement(level, code, predicate.format(listed(list(nodes))), nodes, "; ".join(texts), remedy)
 

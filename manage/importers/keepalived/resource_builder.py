@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 
+from ipc.text.formatting import join_words
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.attribute_names import is_available
 from manage.importers.proposal import PreviewNote
@@ -79,8 +80,7 @@ def operations(interval_s: float, timeout_s: int = 20) -> str:
 
 def listed(words: Iterable[str]) -> str:
     """Join distinct words as `a, b and c`."""
-    *others, last = dict.fromkeys(words)
-    return f"{', '.join(others)} and {last}" if others else last
+    return join_words(dict.fromkeys(words))
 
 
 def _to_id(name: str) -> str:
