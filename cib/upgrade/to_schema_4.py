@@ -12,7 +12,7 @@ import copy
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
 from cib.upgrade.upgrade_warnings import UpgradeReports
-from cib.values.scalars import ValueFormatError, parse_score
+from cib.values.scalars import score_or
 from cib.values.validation_reports import Report
 
 PREFIX = "pcmk__3_10_upgrade-"
@@ -84,11 +84,7 @@ def _precedence(holder: Element) -> tuple[bool, int]:
     if (wanted := holder.get("id-ref")) is not None:
         top = holder.getroottree().getroot()
         original = next((each for each in top.iter(name_of(holder)) if each.get("id") == wanted), holder)
-    try:
-        score = parse_score(original.get("score", "0"))
-    except ValueFormatError:
-        score = 0
-    return original.get("id") != _FIRST_SET, -score
+    return original.get("id") != _FIRST_SET, -score_or(original.get("score"))
 
 
 def _change_pairs(configuration: Element, told: UpgradeReports) -> None:

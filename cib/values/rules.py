@@ -217,10 +217,7 @@ def _fits(number: int) -> bool:
 def _leading_version(text: str) -> str:
     """Return the leading digits and dots of a string, such as 1.10 for 1.10-rc2."""
     stripped = text.lstrip()
-    end = 0
-    while end < len(stripped) and (stripped[end] == "." or "0" <= stripped[end] <= "9"):
-        end += 1
-    return stripped[:end]
+    return stripped.removesuffix(stripped.lstrip("0123456789."))
 
 
 def compare_with_date(condition: DateCondition, context: RuleContext) -> str:

@@ -6,7 +6,6 @@ from collections.abc import Iterable
 
 from cib.access.masking import without_secrets
 from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
-from console.drafts.delete_and_revert import in_its_section
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
@@ -15,7 +14,7 @@ from manage.configuration.load_objects import load_objects, replace_objects
 from manage.configuration.masked_secrets import unmask_xml
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.sections import objects_in
-from manage.configuration.show import select, text_of
+from manage.configuration.show import in_its_section, select, text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import ConfigurationObject, RawXml
 

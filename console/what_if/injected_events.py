@@ -6,7 +6,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from cib.values.scalars import ValueFormatError, parse_interval_ms
+from cib.values.scalars import interval_ms_or
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
@@ -127,11 +127,6 @@ def _interval_ms(copy: WorkingCopy, resource: str) -> int:
     """Return the interval of a resource's first recurring monitor, or 0 (a probe) if it has none."""
     element = copy.find(resource.partition(":")[0])
     for operation in element.iter("op") if element is not None else ():
-        if operation.get("name") == "monitor":
-            try:
-                interval = parse_interval_ms(operation.get("interval", "0"))
-            except ValueFormatError:
-                continue
-            if interval:
-                return interval
+        if operation.get("name") == "monitor" and (interval := interval_ms_or(operation.get("interval"))):
+            return interval
     return 0

@@ -15,6 +15,8 @@ from pathlib import Path
 
 import msgspec
 
+from ocf.lib.mounts import is_within
+
 OVERLAID = ("etc", "usr", "var")
 OVERLAID_IF_POSSIBLE = ("root", "home", "srv", "opt", "mnt", "media")
 """Directories that are overlaid unless they contain a mount point or the lab's own directory."""
@@ -90,7 +92,7 @@ def hide_host_directory(upper: Path) -> None:
 
 def _can_be_overlaid(directory: str, base: Path) -> bool:
     path = Path(directory)
-    below = any(_is_below(point, directory) and point != directory for point, _ in _mounts())
+    below = any(is_within(point, directory) and point != directory for point, _ in _mounts())
     return path.is_dir() and not path.is_symlink() and not below and not base.is_relative_to(path)
 
 
@@ -98,7 +100,7 @@ def _remount_read_only(own: set[str], shared: set[str]) -> None:
     for place in sorted(shared):
         _mount(place, place, "", _MS_BIND | _MS_REC)
     for point, options in _mounts():
-        if any(_is_below(point, place) for place in (*own, *shared, *_OWN)):
+        if any(is_within(point, place) for place in (*own, *shared, *_OWN)):
             continue
         kept = sum(flag for name, flag in _MOUNT_OPTIONS.items() if name in options)
         # Some file systems, such as autofs, cannot be remounted.
@@ -110,10 +112,6 @@ def _mounts() -> list[tuple[str, list[str]]]:
     """Return each mount point with its options. Source: proc_pid_mountinfo(5)."""
     lines = [line.split(" ") for line in Path("/proc/self/mountinfo").read_text().splitlines()]
     return [(re.sub(r"\\(\d{3})", lambda code: chr(int(code[1], 8)), line[4]), line[5].split(",")) for line in lines]
-
-
-def _is_below(path: str, place: str) -> bool:
-    return path == place or path.startswith(f"{place.rstrip('/')}/")
 
 
 def _mount(source: str, target: str, kind: str, flags: int, data: str = "") -> None:

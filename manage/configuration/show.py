@@ -132,23 +132,27 @@ def _format(writer: Writer, obscure: tuple[str, ...], elements: list[Element]) -
             thing = read(element)
             if find_secrets(element, obscure):
                 masked = without_secrets(element, obscure)
-                _in_its_section(masked, element)
+                in_its_section(masked, element)
                 thing = read(masked)
             comments = comment_lines(element)
         except NotExpressible:
             comments = comment_lines_above(element)
-            thing = RawXml(to_text(_in_its_section(without_secrets(element, obscure), element)))
+            thing = RawXml(to_text(in_its_section(without_secrets(element, obscure), element)))
         out += (*(masked_comment(line, obscure) for line in comments), write(thing, writer))
     return "".join(f"{line}\n" for line in out)
 
 
-def _in_its_section(copy: Element, element: Element) -> Element:
-    """Wrap the copy of a set of defaults in an `rsc_defaults` or `op_defaults` element, to show which kind it is."""
-    section = parent_of(element)
-    if element.tag != "meta_attributes" or section is None:
-        return copy
+def in_its_section(made: Element, model: Element) -> Element:
+    """Wrap a new element, `made`, in the same defaults section as the existing element `model`.
+
+    This applies if `model` is an attribute set in `rsc_defaults` or `op_defaults`, because only the section shows what
+    the set configures. Otherwise `made` is returned unchanged.
+    """
+    section = parent_of(model)
+    if model.tag != "meta_attributes" or section is None:
+        return made
     around = new_element(tag_of(section))
-    around.append(copy)
+    around.append(made)
     return around
 
 

@@ -269,7 +269,7 @@ class StatusReader:
             role = UNPROMOTED
         view = ResourceView(
             kind=_KINDS.get(resource.kind, "primitive"),
-            id=_without_number(name) if anonymous else name,
+            id=base_name(name) if anonymous else name,
             full_id=resource.id,
             agent=":".join(part for part in (resource.standard, resource.provider, resource.type) if part),
             role=ROLE_NAMES[role if role else STOPPED],
@@ -345,11 +345,11 @@ class StatusReader:
 
     def _probe_failures(self, resource: Resource) -> dict[str, str]:
         found: dict[str, str] = {}
-        names = (resource.id, resource.history_id, _without_number(resource.id))
+        names = (resource.id, resource.history_id, base_name(resource.id))
         for failure in self._cluster.failed_operations:
             entry = failure.entry
             # The instances of an anonymous clone are interchangeable, so one probe result applies to all.
-            known_as = failure.resource_id if resource.settings.unique else _without_number(failure.resource_id)
+            known_as = failure.resource_id if resource.settings.unique else base_name(failure.resource_id)
             if _cannot_run_there(entry) and known_as in names:
                 found.setdefault(failure.node.name, rc_text(entry.rc if entry.rc is not None else 193))
         return found
@@ -566,16 +566,11 @@ def _target_role(resource: Resource) -> str:
     return ""
 
 
-def _without_number(identifier: str) -> str:
-    head, colon, tail = identifier.rpartition(":")
-    return head if colon and tail.isdigit() else identifier
-
-
 def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
     """Return the total fail count of a resource on a node, and the time of the last failure."""
     names = {resource.history_id or resource.id}
     if not resource.settings.unique:
-        names = {_without_number(name) for name in names}
+        names = {base_name(name) for name in names}
     count = last = 0
     for attribute, value in node.attributes.items():
         head, hash_sign, _ = attribute.partition("#")
@@ -650,7 +645,7 @@ def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:
     # Match Pacemaker's output, which looks up failed probes only under the name of the cloned resource.
     failed = {(each.entry.key, each.node.name) for each in cluster.failed_operations}
     for clone in (each for each in status.resources if each.kind == "clone" and each.children):
-        key = f"{_without_number(clone.children[0].id)}_monitor_0"
+        key = f"{base_name(clone.children[0].id)}_monitor_0"
         for each in clone.primitives():
             each.probe_failures = {node: why for node, why in each.probe_failures.items() if (key, node) in failed}
     return status
