@@ -13,8 +13,7 @@ from __future__ import annotations
 import os
 import re
 import stat
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 
 from cib.disk.archived_versions import ARCHIVE
@@ -25,6 +24,7 @@ from cib.operations import Validator
 from cib.store import DOCUMENT, Store
 from crmd.corosync_conf import PLACED
 from ipc.files.atomic_write import replace_file
+from ipc.files.descriptors import closing_descriptor
 from ipc.log.record import Note
 from ipc.size_limits import limits_of
 
@@ -175,10 +175,5 @@ def _put(there: int, name: str, content: bytes) -> None:
     os.rename(new, name, src_dir_fd=there, dst_dir_fd=there)
 
 
-@contextmanager
-def _opened(directory: Path) -> Iterator[int]:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
+def _opened(directory: Path) -> AbstractContextManager[int]:
+    return closing_descriptor(os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW))

@@ -27,6 +27,7 @@ from typing import NoReturn
 import msgspec
 
 from ipc.access.drop_privileges import become_user
+from ipc.files.descriptors import close_all_but
 from lrmd.agent_spawn import SHELL, SIGNALS
 from lrmd.worker_protocol import DESCRIPTORS, GO, AgentCommand
 from ocf import agent
@@ -208,11 +209,3 @@ def restore_signals() -> None:
     for number in SIGNALS:
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
-
-
-def close_all_but(kept: int) -> None:
-    """Close all file descriptors except `kept` and the three standard ones."""
-    for entry in os.listdir("/proc/self/fd"):
-        if int(entry) > 2 and int(entry) != kept:
-            with contextlib.suppress(OSError):
-                os.close(int(entry))

@@ -21,6 +21,7 @@ import msgspec
 
 from ipc.files.directory_writer import DirectoryWriter
 from ipc.files.node_directories import NodeDirectories
+from ipc.files.optional_files import text_or_empty
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note
 from ipc.supervision import OUTDATED_STATE, SELF_STOP_FINISHED
@@ -74,8 +75,8 @@ class RunDirectory:
     def load(self) -> tuple[Recovered, dict[int, int]]:
         """Return the previous executor's state, and the pids of its surviving agents by run id."""
         make_directory(self._root, 0o700)
-        self.is_outdated = _read_text(self._root / OUTDATED_STATE) == boot_identity()
-        if not self.is_outdated and _read_text(self._root / _LIFE) != boot_identity():
+        self.is_outdated = text_or_empty(self._root / OUTDATED_STATE) == boot_identity()
+        if not self.is_outdated and text_or_empty(self._root / _LIFE) != boot_identity():
             self._wipe()
             self._replace(self._root / _LIFE, boot_identity().encode())
         with contextlib.suppress(OSError):
@@ -286,15 +287,8 @@ def boot_identity() -> str:
 
     If it changes, previously saved pids are no longer valid.
     """
-    boot = _read_text(Path("/proc/sys/kernel/random/boot_id")).strip()
+    boot = text_or_empty("/proc/sys/kernel/random/boot_id").strip()
     namespace = 0
     with contextlib.suppress(OSError):
         namespace = os.stat("/proc/self/ns/pid").st_ino
     return f"{boot} {namespace} {process_start_time(1)}\n"
-
-
-def _read_text(path: Path) -> str:
-    try:
-        return path.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""

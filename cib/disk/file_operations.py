@@ -7,6 +7,7 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
+from ipc.files.descriptors import sync_directory
 from ipc.files.permissions import confine, make_directory
 
 
@@ -98,11 +99,7 @@ class Files:
 
     def sync(self) -> None:
         """Sync the directory, so that created and renamed files survive a power failure."""
-        descriptor = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
+        sync_directory(self.directory)
 
     def remove(self, name: str) -> None:
         """Remove a file if it exists."""

@@ -32,6 +32,7 @@ from console.privileged.web_settings import InheritedDescriptors, WebSettings
 from crmd.remote_access.credential_files import UnusableFile
 from ipc import entry_points
 from ipc.access.peer_credentials import peer_credentials
+from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note, render
@@ -198,13 +199,10 @@ class PrivilegedProcess:
 @contextmanager
 def _in_memory(pem: bytes) -> Iterator[int]:
     """Yield the descriptor of an anonymous in-memory file that contains `pem`."""
-    descriptor = os.memfd_create("certificate")
-    try:
+    with closing_descriptor(os.memfd_create("certificate")) as descriptor:
         os.write(descriptor, pem)
         os.fchmod(descriptor, 0o444)
         yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 def log_note(note: Note) -> None:

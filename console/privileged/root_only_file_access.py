@@ -18,6 +18,7 @@ import msgspec
 from cib.disk.archived_versions import ARCHIVE
 from console.privileged.cluster_list_file import FILE as CLUSTERS
 from console.privileged.cluster_list_file import other_clusters
+from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.programs import ProgramError, run_program
 from manage.history.log_locations import INPUTS, log_of
@@ -135,13 +136,10 @@ def _open(directory: Path, name: str) -> int | None:
 
 def in_memory(content: bytes) -> int:
     """Return a read-only descriptor for an anonymous file that holds `content`."""
-    written = os.memfd_create("list")
-    try:
+    with closing_descriptor(os.memfd_create("list")) as written:
         with open(written, "wb", closefd=False) as file:
             file.write(content)
         return os.open(f"/proc/self/fd/{written}", os.O_RDONLY | os.O_CLOEXEC)
-    finally:
-        os.close(written)
 
 
 # The console's systemd journal, which records logins and actions.

@@ -24,6 +24,7 @@ from cib.typed_views.empty_cib import is_unconfigured
 from crmd import pacemaker_cib_mirror
 from crmd.daemon.worker_thread import WorkerThread
 from crmd.messages import Divergence
+from ipc.files.optional_files import text_or_empty
 from ipc.files.permissions import private
 from ipc.log.record import Note
 from ipc.text.integer_parsing import is_number
@@ -307,7 +308,7 @@ class SecretScrubber:
         """
         if pairs != self._pairs:
             self._pairs, self._waiting, self.changed = pairs, [], 0
-            if self._read_stamp() == _stamp(pairs):
+            if text_or_empty(self._cib / STAMP) == _stamp(pairs):
                 return False
             self._waiting = self._files()
         elif not self._waiting:
@@ -339,12 +340,6 @@ class SecretScrubber:
             return
         _replace(path, bz2.compress(cleaned) if is_packed else cleaned, before)
         self.changed += 1
-
-    def _read_stamp(self) -> str:
-        try:
-            return (self._cib / STAMP).read_text(encoding="ascii", errors="replace")
-        except OSError:
-            return ""
 
     def _write_stamp(self, stamp: str) -> None:
         path = self._cib / STAMP

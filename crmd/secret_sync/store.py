@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import time
 from collections.abc import Iterable, Iterator
@@ -22,6 +21,7 @@ from crmd.secret_sync.records import (
     version_file,
 )
 from ipc.access.secret_files import BYTES_MAX, RECEIVED_SECRETS_DIRECTORY, relative_secret_path, secrets_directory
+from ipc.files.descriptors import exclusive_lock, sync_directory
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import confine, make_directory, private
 
@@ -37,7 +37,7 @@ class LocalSecrets:
     def load(self) -> Records:
         """Return the records that are stored on disk."""
         try:
-            with _locked(self._durable):
+            with exclusive_lock(self._durable):
                 return _read(self._durable)
         except (FileNotFoundError, NotADirectoryError):
             return {}
@@ -92,39 +92,18 @@ def _newer(offered: Iterable[SecretRecord], own: Records) -> list[SecretRecord]:
 
 
 @contextmanager
-def _opened(directory: Path) -> Iterator[int]:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
-
-
-@contextmanager
-def _locked(top: Path) -> Iterator[None]:
-    with _opened(top) as descriptor:
-        fcntl.flock(descriptor, fcntl.LOCK_EX)
-        yield
-
-
-@contextmanager
 def _writing(top: Path) -> Iterator[None]:
     make_directory(top.parent, 0o750)
     _make_private(top)
-    with _locked(top):
+    with exclusive_lock(top):
         yield
 
 
 def _make_private(directory: Path) -> None:
     if not directory.is_dir():
         make_directory(directory, 0o700)
-        _sync(directory.parent)
+        sync_directory(directory.parent)
     confine(directory, 0o700)
-
-
-def _sync(directory: Path) -> None:
-    with _opened(directory) as descriptor:
-        os.fsync(descriptor)
 
 
 def _read(top: Path) -> Records:
@@ -144,7 +123,7 @@ def _write(top: Path, record: SecretRecord) -> None:
         _replace(path, record.value, record.version)
     elif os.path.lexists(path):
         path.unlink()
-        _sync(path.parent)
+        sync_directory(path.parent)
     if record.version != UNVERSIONED:
         name, content = version_file(record)
         _replace(top / name, content, record.version)
@@ -162,4 +141,4 @@ def _replace(path: Path, content: bytes, modified_ns: int) -> None:
         temporary.replace(path)
     finally:
         temporary.unlink(missing_ok=True)
-    _sync(path.parent)
+    sync_directory(path.parent)

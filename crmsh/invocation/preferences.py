@@ -13,6 +13,7 @@ from collections.abc import Iterator
 import msgspec
 
 from ipc import exit_codes
+from ipc.files.optional_files import text_or_empty
 from ipc.files.permissions import confine, make_directory, open_to_others
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
@@ -129,14 +130,6 @@ def _entries(lines: list[str]) -> Iterator[tuple[int, str, str]]:
             yield number, f"{section}.{name.strip()}", value.strip()
 
 
-def _lines(path: str) -> list[str]:
-    try:
-        with open(path, encoding="utf-8", errors="replace") as file:
-            return file.read().splitlines()
-    except OSError:
-        return []
-
-
 def distrusted(path: str) -> str:
     """Return a warning if other users can modify a preferences file, otherwise "".
 
@@ -156,7 +149,7 @@ def load() -> tuple[dict[str, str], list[str]]:
     found: dict[str, str] = {}
     problems: list[str] = []
     for path in (SYSTEM_FILE, os.path.join(directory(), "crm.conf")):
-        lines = _lines(path)
+        lines = text_or_empty(path).splitlines()
         if lines and (why := distrusted(path)):
             problems.append(why)
             continue
@@ -177,7 +170,7 @@ def save_preferences(changes: dict[str, str | None]) -> None:
     A value of None removes the preference. Raise OSError or Failure on error.
     """
     path = os.path.join(directory(), "crm.conf")
-    lines = _lines(path)
+    lines = text_or_empty(path).splitlines()
     if lines and (why := distrusted(path)):
         raise Failure(exit_codes.CONFIG, why)
     for name, value in changes.items():

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from crmsh.invocation.tool_runner import need_own_process
 from ipc import exit_codes
+from ipc.files.descriptors import redirect_to_null
 from ipc.tool_error import Failure
 from manage.common.durations import seconds
 from manage.common.option_parser import Option, Parsed, UsageError
@@ -78,9 +79,7 @@ def _write_forever(
     """Rewrite the status file until killed. The file is left unchanged while the cluster is unreachable."""
     try:
         os.setsid()
-        nowhere = os.open(os.devnull, os.O_RDWR)
-        for stream in range(3):
-            os.dup2(nowhere, stream)
+        redirect_to_null(0, 1, 2)
         start_threads()
         while True:
             if target and write() == exit_codes.OK:

@@ -7,6 +7,8 @@ import resource
 import socket
 import struct
 
+from ipc.files.descriptors import closing_descriptor
+
 _NAMESPACES = ("ns/mnt", "ns/net", "ns/uts", "ns/user", "root")
 """The links in /proc/PID that must match for names and paths to mean the same in both processes."""
 _RIGHTS = (b"Uid:", b"Cap", b"NoNewPrivs:", b"Seccomp")
@@ -120,11 +122,8 @@ def _label(pid: int) -> bytes:
 
 def _status(pid: int) -> tuple[list[bytes], tuple[int, list[int]]]:
     """Return the privilege lines of /proc/PID/status, and the effective and supplementary groups."""
-    file = os.open(f"/proc/{pid}/status", os.O_RDONLY | os.O_CLOEXEC)
-    try:
+    with closing_descriptor(os.open(f"/proc/{pid}/status", os.O_RDONLY | os.O_CLOEXEC)) as file:
         lines = os.read(file, 16_384).splitlines()
-    finally:
-        os.close(file)
     group, others = 0, list[int]()
     for line in lines:
         if line.startswith(b"Gid:"):

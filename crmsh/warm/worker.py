@@ -15,12 +15,12 @@ import struct
 import sys
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from typing import TextIO
 
 from crmsh.invocation import tool_runner
 from crmsh.warm.alone import set_process_name
 from crmsh.warm.process_attributes import IncompatibleCaller, ProcessAttributes
+from ipc.files.descriptors import close_all_but
 
 Main = Callable[[], int]
 """A tool's main function. It finds its arguments in `sys.argv`."""
@@ -83,7 +83,8 @@ def handle_call(
         connection.sendall(RESULT.pack(BY_YOURSELF))
     else:
         release_streams()
-        _close_all_but(connection.fileno())
+        # The worker may take a moment to exit, and must not hold the tool's files open once its client has continued.
+        close_all_but(connection.fileno())
         _watch(None)
         connection.sendall(RESULT.pack(code))
     os._exit(0)
@@ -135,17 +136,6 @@ def release_streams() -> None:
     nowhere = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
     _put_in_place([nowhere] * 3)
     os.close(nowhere)
-
-
-def _close_all_but(kept: int) -> None:
-    """Close all file descriptors except the standard streams and `kept`.
-
-    The worker may take a moment to exit, and must not hold the tool's files open once its client has continued.
-    """
-    for name in os.listdir("/proc/self/fd"):
-        if int(name) > 2 and int(name) != kept:
-            with suppress(OSError):  # the descriptor used for the listing is already closed
-                os.close(int(name))
 
 
 def _run(tool: Main) -> int:

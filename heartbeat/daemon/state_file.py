@@ -16,6 +16,7 @@ from pathlib import Path
 import msgspec
 
 from heartbeat.events import DurableState
+from ipc.files.descriptors import sync_directory
 from ipc.transport.safe_decoding import from_json
 
 FILE_NAME = "heartbeat.state"
@@ -91,15 +92,6 @@ def _exchange(first: Path, second: Path) -> bool:
     if not hasattr(libc, "renameat2"):
         return False
     return bool(libc.renameat2(_AT_FDCWD, bytes(first), _AT_FDCWD, bytes(second), _RENAME_EXCHANGE) == 0)
-
-
-def sync_directory(directory: Path) -> None:
-    """Make the names in a directory durable. Raises OSError."""
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 class _Checked(msgspec.Struct, frozen=True):

@@ -5,9 +5,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from heartbeat.daemon.state_file import sync_directory, write_state
+from heartbeat.daemon.state_file import write_state
 from heartbeat.events import Persist, Persisted, PersistFailed
 from ipc.files.background_writer import BackgroundWriter
+from ipc.files.descriptors import sync_directory
 
 OVERDUE_S = 10.0
 CLOSE_S = 5.0

@@ -16,6 +16,7 @@ import struct
 from pathlib import Path
 
 from heartbeat.protocol_timeouts import WATCHDOG_S_MIN, watchdog_timeout_ms
+from ipc.files.optional_files import text_or_empty
 from ipc.log.record import Note
 
 _SYSFS = Path("/sys")
@@ -135,10 +136,7 @@ class Watchdog:
         number = os.fstat(self._descriptor).st_rdev
         major, minor = os.major(number), os.minor(number)
         place = "class/watchdog/watchdog0" if major == _MISC_MAJOR else f"dev/char/{major}:{minor}"
-        try:
-            return (_SYSFS / place / name).read_text(encoding="ascii").strip()
-        except (OSError, ValueError):
-            return ""
+        return text_or_empty(_SYSFS / place / name).strip()
 
 
 def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None, list[Note]]:

@@ -5,6 +5,7 @@ import zlib
 from pathlib import Path
 
 from heartbeat.packets import Machine, Origin
+from ipc.files.optional_files import text_or_empty
 
 ADDRESSES_MAX = 4
 """The number of MAC addresses that each heartbeat carries."""
@@ -40,7 +41,4 @@ def _stable_address(interface: Path) -> int:
 
 
 def _read(path: Path) -> str:
-    try:
-        return path.read_text("ascii", "replace").strip()
-    except OSError:
-        return ""
+    return text_or_empty(path).strip()

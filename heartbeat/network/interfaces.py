@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from heartbeat.ip_addresses import OwnAddress, is_ipv6, is_link_local, parsed, without_zone, zone_of
+from ipc.files.optional_files import text_or_empty
 from ipc.lazy_import import on_demand
 
 if TYPE_CHECKING:
@@ -49,10 +50,7 @@ def interface_names() -> list[str]:
 
     `socket.if_nameindex` would stop all threads for as long as the kernel is reconfiguring an interface.
     """
-    try:
-        lines = _INTERFACES.read_text(errors="surrogateescape").splitlines()
-    except OSError:
-        return []
+    lines = text_or_empty(_INTERFACES, errors="surrogateescape").splitlines()
     return [line.partition(":")[0].strip() for line in lines if ":" in line]
 
 
@@ -66,10 +64,7 @@ def interface_index(device: str) -> int:
 
 def ipv6_addresses() -> list[OwnAddress]:
     """Return all local IPv6 addresses, or an empty list if the kernel has no IPv6 support."""
-    try:
-        lines = _IPV6_ADDRESSES.read_text(errors="replace").splitlines()
-    except OSError:
-        return []
+    lines = text_or_empty(_IPV6_ADDRESSES).splitlines()
     found = []
     for digits, _, prefix, _, marks, device in map(str.split, lines):
         address, flags = str(IPv6Address(int(digits, 16))), int(marks, 16)

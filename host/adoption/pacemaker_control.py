@@ -13,6 +13,7 @@ from host.adoption import pacemaker_maintenance
 from host.adoption.preflight import Sbd
 from host.joining.node_service_control import TIMEOUT_S
 from ipc import exit_codes
+from ipc.files.optional_files import text_or_empty
 from ipc.system.programs import ProgramResult, run_program, systemctl
 from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
@@ -99,10 +100,7 @@ def sbd() -> Sbd | None:
     if systemctl("is-active", "--quiet", "sbd", check=False).code:
         return None
     titles = run_program(["pgrep", "-ax", "sbd"], check=False).output
-    try:
-        return read_sbd(titles, Path(SETTINGS).read_text("utf-8", "replace"))
-    except OSError:
-        return read_sbd(titles, "")
+    return read_sbd(titles, text_or_empty(SETTINGS))
 
 
 def read_sbd(titles: str, settings: str) -> Sbd:

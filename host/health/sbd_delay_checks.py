@@ -6,13 +6,13 @@ Neither endangers data, so both are only warnings.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
 
 from cib.configuration import cluster_options, voters
 from cib.document import Document
 from crmd.client import Client, ClientError
 from host.install.sbd_unit import START_S_DEFAULT, start_timeout_s
 from host.sbd.timing import read_layout
+from ipc.files.optional_files import text_or_empty
 from ipc.tool_error import Failure
 from manage.actions import sbd_delays
 from manage.actions.sbd import longest_wait
@@ -30,10 +30,7 @@ _TOLERATED_RACE_DELAYS = 3
 
 def about_local_delays(document: Document, node: str) -> Iterator[Finding]:
     """Yield the findings for this node. Their text has `{}` in place of the node's name."""
-    try:
-        settings = read_settings(Path(SETTINGS).read_text("utf-8", "replace"))
-    except OSError:
-        return
+    settings = read_settings(text_or_empty(SETTINGS))
     if not (disks_of(settings) and node in voters(document) and cluster_options(document).stonith_enabled):
         return
     try:

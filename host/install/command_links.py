@@ -10,7 +10,6 @@ file always exists at one of its two paths, and each name is replaced atomically
 
 from __future__ import annotations
 
-import fcntl
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -21,6 +20,7 @@ from host.install import pacemaker_detection
 from host.install.errors import InstallError
 from host.install.file_diversions import PACKAGE, Diversion, Diversions
 from host.install.installed_paths import OWN_NAME, PROGRAMS, grammars, own_program, programs
+from ipc.files.descriptors import exclusive_lock
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 
@@ -231,11 +231,7 @@ def below(root: Path, path: Path) -> Path:
 def locked(root: Path) -> Iterator[None]:
     """Hold the installation lock, and convert OSError to `InstallError`."""
     try:
-        directory = os.open(below(root, PROGRAMS), os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            fcntl.flock(directory, fcntl.LOCK_EX)
+        with exclusive_lock(below(root, PROGRAMS)):
             yield
-        finally:
-            os.close(directory)
     except OSError as error:
         raise InstallError(f"{error.filename}: {error.strerror}") from None

@@ -18,6 +18,7 @@ import msgspec
 from heartbeat.ip_addresses import canonical_address, on_device
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
+from ipc.files.descriptors import closing_descriptor
 from ipc.transport.blocking_client import FramedSocket, Unreachable
 from ipc.transport.safe_decoding import msgpack_decoder
 from manage.certificates import issue, make_ca
@@ -109,15 +110,12 @@ class InviterConnection:
 def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
     """Create the TLS context and certificate fingerprint for an invitation. The key is never written to disk."""
     pem = issue(*make_ca("Pacekeeper invitation"), name, server=True)
-    held = os.memfd_create("certificate")
-    try:
+    with closing_descriptor(os.memfd_create("certificate")) as held:
         os.write(held, pem)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.num_tickets = 0
         context.load_cert_chain(f"/proc/self/fd/{held}")
-    finally:
-        os.close(held)
     return context, fingerprint_of(ssl.PEM_cert_to_DER_cert(pem[pem.index(b"-----BEGIN CERT") :].decode("ascii")))
 
 

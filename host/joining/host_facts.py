@@ -18,6 +18,7 @@ from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.corosync.local_corosync import real_program
 from host.install.pacemaker_detection import is_pacekeeper_tool
 from host.joining.messages import Finding, Interface, Machine
+from ipc.files.optional_files import text_or_empty
 from ipc.lazy_import import on_demand
 from ipc.system.node_name import host_name, local_node_name
 from ipc.version import VERSION
@@ -144,10 +145,7 @@ def _stop(service: str) -> str:
 def _processes(root: Path) -> Iterator[str]:
     for entry in (root / "proc").iterdir():
         if entry.name.isdigit() and not is_pacekeeper_tool(entry):
-            try:
-                yield (entry / "comm").read_text(errors="replace").strip()
-            except OSError:
-                continue  # The process has exited.
+            yield text_or_empty(entry / "comm").strip()  # It is empty if the process has exited.
 
 
 def _is_enabled(service: str, root: Path) -> bool:

@@ -17,6 +17,7 @@ from host.install.system_files import REMOTE
 from host.joining.messages import File
 from host.joining.node_service_control import STOP_S_MAX, TIMEOUT_S, has_unit
 from ipc import entry_points, exit_codes
+from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
@@ -113,12 +114,9 @@ def stop(directories: NodeDirectories) -> None:
     if not (number := process(directories)):
         return
     try:
-        handle = os.pidfd_open(number)
-        try:
+        with closing_descriptor(os.pidfd_open(number)) as handle:
             signal.pidfd_send_signal(handle, signal.SIGTERM)
             has_ended = select.select([handle], [], [], STOP_S_MAX)[0]
-        finally:
-            os.close(handle)
     except ProcessLookupError:
         return
     except PermissionError:

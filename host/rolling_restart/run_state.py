@@ -16,6 +16,7 @@ import msgspec
 
 from crmd.messages import FenceRecord
 from ipc import exit_codes
+from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.tool_error import Failure
@@ -143,13 +144,10 @@ def save(run: Run) -> None:
 def locked(*, wait: bool = True) -> Iterator[None]:
     """Hold the right to write the state. The lock survives `exec`. Without `wait`, raises BlockingIOError if taken."""
     make_directory(directory(), 0o700)
-    descriptor = os.open(directory() / "lock", os.O_RDWR | os.O_CREAT, 0o600)
-    try:
+    with closing_descriptor(os.open(directory() / "lock", os.O_RDWR | os.O_CREAT, 0o600)) as descriptor:
         os.set_inheritable(descriptor, True)
         fcntl.lockf(descriptor, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
         yield
-    finally:
-        os.close(descriptor)
 
 
 def is_locked() -> bool:

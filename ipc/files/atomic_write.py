@@ -6,6 +6,7 @@ import os
 import stat
 import struct
 
+from ipc.files.descriptors import sync_directory
 from ipc.files.limited_reading import read_limited
 from ipc.system.waiting import wait_for
 
@@ -48,7 +49,7 @@ def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
     except BaseException:
         os.unlink(temporary)
         raise
-    _sync_directory(directory)
+    sync_directory(directory)
 
 
 def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
@@ -106,12 +107,3 @@ def _lock(descriptor: int, kind: int) -> None:
 
     with contextlib.suppress(OSError):  # a file system without locks
         wait_for(take, LOCK_WAIT_S, 0.005)
-
-
-def _sync_directory(directory: str) -> None:
-    """Fsync a directory to make a rename durable."""
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

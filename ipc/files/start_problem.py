@@ -1,18 +1,17 @@
 """The reason why the node's last start failed or is still waiting, kept for commands that find the node stopped."""
 
 import contextlib
-import os
 from pathlib import Path
+
+from ipc.files.optional_files import text_or_empty
+from ipc.files.permissions import private
 
 _NAME = "start-problem"
 
 
 def record_start_problem(run: Path, text: str) -> None:
     """Store the reason if the run directory is writable. Only the owner can read it, because it may quote ha.cf."""
-    with (
-        contextlib.suppress(OSError),
-        open(os.open(run / _NAME, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file,
-    ):
+    with contextlib.suppress(OSError), open(run / _NAME, "wb", opener=private) as file:
         file.write(text.encode(errors="replace"))
 
 
@@ -29,7 +28,4 @@ def clear_start_problem(run: Path) -> None:
 
 def start_problem(run: Path) -> str:
     """Return the stored reason, or an empty string."""
-    try:
-        return (run / _NAME).read_text(encoding="utf-8", errors="replace").strip()
-    except OSError:
-        return ""
+    return text_or_empty(run / _NAME).strip()

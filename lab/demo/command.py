@@ -7,6 +7,7 @@ from contextlib import closing
 
 import msgspec
 
+from ipc.files.descriptors import redirect_to_null
 from lab.demo.cluster import TIMEOUTS, DemoCluster
 from lab.demo.control import ControlServer
 from lab.demo.interrupts import Interrupts
@@ -77,9 +78,7 @@ def _keep(cluster: DemoCluster, options: argparse.Namespace, kept_pipe: int, int
         stream.write(f"\nThe cluster is still running, and serves {cluster.url}.\n{usage()}\n{advice}\n")
         stream.flush()
         os.setsid()
-        null = os.open(os.devnull, os.O_RDWR)
-        for descriptor in (0, 1, 2):
-            os.dup2(null, descriptor)
+        redirect_to_null(0, 1, 2)
         os.write(kept_pipe, b"\n")
         while not control.stop_requested.wait(_POLL_S):
             interrupts.check()

@@ -10,6 +10,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from ipc.files.descriptors import closing_descriptor
 from ipc.system.programs import run_program
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
@@ -95,12 +96,11 @@ def delete_replaced_data(node: Node) -> None:
 def send_signal(node: Node, program: str, number: signal.Signals) -> None:
     """Signal each process of a node that runs `program`."""
     for process in _processes(node, program):
-        with suppress(FileNotFoundError, ProcessLookupError):
-            descriptor = os.open(process, os.O_DIRECTORY)
-            try:
-                signal.pidfd_send_signal(descriptor, number)
-            finally:
-                os.close(descriptor)
+        with (
+            suppress(FileNotFoundError, ProcessLookupError),
+            closing_descriptor(os.open(process, os.O_DIRECTORY)) as descriptor,
+        ):
+            signal.pidfd_send_signal(descriptor, number)
 
 
 def is_rewinding(node: Node) -> bool:

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY
+from ipc.files.descriptors import closing_descriptor
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S, LabError, Node
 from manage.actions.remote_node_certificates import issue_for, provide_authority
@@ -65,13 +66,10 @@ class Machine:
 
     def stop(self, timeout: float = HANGS_S) -> None:
         """Stop the daemon cleanly and wait until it exits. Raises LabError."""
-        process = os.pidfd_open(self.node.daemon_pids(DAEMON)[0])
-        try:
+        with closing_descriptor(os.pidfd_open(self.node.daemon_pids(DAEMON)[0])) as process:
             signal.pidfd_send_signal(process, signal.SIGTERM)
             if not select.select([process], [], [], timeout)[0]:
                 raise LabError(f"{DAEMON} on {self.node.name} did not exit:\n{self.log()[-4000:]}")
-        finally:
-            os.close(process)
 
     def log(self) -> str:
         """Return the log of `remoted` and its executor."""

@@ -12,6 +12,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import IO
 
+from ipc.files.optional_files import text_or_empty
 from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, HANGS_S, UMASK, LabError, Node
 from lab.namespaces.waiting import wait_for
@@ -182,10 +183,7 @@ class SystemdNode(Node):
         """Return whether a service's cgroup contains any process, without asking systemd."""
         template, instance, _ = unit.partition("@")
         inside = "system-" + template.replace("-", "\\x2d") + ".slice/" if instance else ""
-        try:
-            return bool((self._cgroup / f"system.slice/{inside}{unit}.service/cgroup.procs").read_text("ascii"))
-        except OSError:
-            return False
+        return bool(text_or_empty(self._cgroup / f"system.slice/{inside}{unit}.service/cgroup.procs"))
 
     @cached_property
     def _cgroup(self) -> Path:

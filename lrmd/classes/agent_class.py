@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
+from ipc.files.optional_files import text_or_empty
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
 
 _NAME_BYTES_MAX = 255
@@ -96,8 +97,4 @@ def entries(directory: Path) -> list[Path]:
 
 def read_text(path: Path) -> str:
     """Return the beginning of a text file, or an empty string if it is unreadable."""
-    try:
-        with path.open(encoding="utf-8", errors="replace") as file:
-            return file.read(_READ_BYTES)
-    except OSError:
-        return ""
+    return text_or_empty(path, limit=_READ_BYTES)

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from ipc.bundle_mounts import HOSTS_AGENTS, USUAL_AGENTS
+from ipc.files.descriptors import close_all_but, redirect_to_null
 from lrmd import python_agent_process
 from lrmd.agent_environment import EXIT_REASON_PREFIX, SYSTEM_PATH
 from lrmd.containers import agent_exec, confinement, init_process, seccomp
@@ -60,7 +61,7 @@ class _ContainerRunner:
         self._worker = worker
         self._workers_group = os.getsid(0)
         os.setpgid(0, 0)
-        python_agent_process.close_all_but(worker.fileno())
+        close_all_but(worker.fileno())
         python_agent_process.restore_signals()
         self._first: ContainerInit | None = None
         self._environment: dict[str, str] = {}
@@ -150,9 +151,7 @@ class _ContainerRunner:
             environment["HA_SBIN_DIR"] = TOOLS_INSIDE
         if "HA_RSCTMP" not in environment and (place := _state_directory()):
             environment["HA_RSCTMP"] = place
-        null = os.open(os.devnull, os.O_RDWR)  # Root in the container could change the mode of the host's /dev/null.
-        os.dup2(null, 0)
-        os.close(null)
+        redirect_to_null(0)  # Root in the container could change the mode of the host's /dev/null.
         words = [f"{root}/resource.d/{agent}", action]
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # The agent gets it too and may need time to exit.
         if self._is_shielded:

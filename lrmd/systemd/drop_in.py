@@ -8,13 +8,14 @@ deadlock. A stop therefore removes the drop-in first and makes systemd reload.
 """
 
 import contextlib
-import fcntl
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from ipc.files.background_writer import DISK_ERRORS
+from ipc.files.descriptors import exclusive_lock
 from ipc.files.node_directories import NodeDirectories
+from ipc.files.optional_files import text_or_empty
 
 BEFORE = (
     "pacekeeper-remoted.service"
@@ -44,7 +45,7 @@ def provide(unit: str, before: str = BEFORE) -> None:
 
 def is_ours(unit: str) -> bool:
     """Return whether a unit has a drop-in that Pacekeeper wrote, rather than Pacemaker."""
-    return _read(path_of(unit)).startswith(_order(unit))
+    return text_or_empty(path_of(unit)).startswith(_order(unit))
 
 
 def provide_for_found(unit: str) -> None:
@@ -81,7 +82,7 @@ def record_units(name: str, units: Sequence[str]) -> None:
 
 def recorded_units(name: str) -> list[str]:
     """Return the systemd units that were recorded as started through the alias or grouping unit `name`."""
-    return _read(path_of(name).with_name(_NOTE)).split()
+    return text_or_empty(path_of(name).with_name(_NOTE)).split()
 
 
 def units() -> list[str]:
@@ -97,18 +98,12 @@ def is_there(unit: str) -> bool:
     return os.path.exists(path_of(unit))  # Unlike Path.exists, this accepts overlong names.
 
 
-@contextlib.contextmanager
-def reload_lock() -> Iterator[None]:
+def reload_lock() -> contextlib.AbstractContextManager[None]:
     """Hold a lock that serialises `systemctl daemon-reload` between resource operations.
 
     An operation that had to wait may then find that the reload is no longer needed.
     """
-    directory = os.open(UNITS, os.O_RDONLY | os.O_CLOEXEC)
-    try:
-        fcntl.flock(directory, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(directory)
+    return exclusive_lock(UNITS)
 
 
 def path_of(unit: str) -> Path:
@@ -118,13 +113,6 @@ def path_of(unit: str) -> Path:
 
 def _order(unit: str, before: str = BEFORE) -> str:
     return _TEXT.format(unit.replace("%", "%%"), before)
-
-
-def _read(path: Path) -> str:
-    try:
-        return path.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""
 
 
 @contextlib.contextmanager
@@ -139,7 +127,7 @@ def _unless_disk_is_bad() -> Iterator[None]:
 
 @_unless_disk_is_bad()
 def _write(path: Path, text: str) -> None:
-    if _read(path) == text:
+    if text_or_empty(path) == text:
         return
     path.parent.mkdir(mode=0o755, exist_ok=True)
     new = path.with_suffix(".new")

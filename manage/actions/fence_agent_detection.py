@@ -7,6 +7,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from ipc.files.optional_files import text_or_empty
+
 _BMC_DEVICES = ("dev/ipmi0", "dev/ipmi/0", "dev/ipmidev/0")
 """The device files that indicate a BMC."""
 _BMC_AGENT_BY_VENDOR = (("Dell", "fence_idrac"), ("HPE", "fence_ilo5"), ("HP", "fence_ilo4"), ("LENOVO", "fence_imm"))
@@ -80,7 +82,4 @@ def _disks(root: Path) -> Iterator[SuitableAgent]:
 
 def _firmware(root: Path, field: str) -> str:
     """Return a DMI field of this machine, or an empty string if it cannot be read."""
-    try:
-        return (root / "sys/class/dmi/id" / field).read_text(errors="replace").strip()
-    except OSError:
-        return ""
+    return text_or_empty(root / "sys/class/dmi/id" / field).strip()

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ipc import exit_codes
+from ipc.files.optional_files import text_or_empty
 from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import put_file, require_success, run_everywhere, run_on
 from manage.actions.shared_disks import TIMEOUT_S
@@ -50,8 +51,5 @@ def load_driver(nodes: Sequence[str], driver: str) -> None:
 
 def recorded_driver() -> str:
     """Return the driver that `load_driver` has set up on this machine, or an empty string."""
-    try:
-        driver = _DRIVER_FILE.read_text("ascii", "replace").strip()
-    except OSError:
-        return ""
+    driver = text_or_empty(_DRIVER_FILE).strip()
     return driver if _DRIVER.fullmatch(driver) else ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from ipc.files.optional_files import text_or_empty
 from ipc.text.integer_parsing import is_number
 
 
@@ -11,13 +12,13 @@ def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup"
     """Return the bytes available to this process, limited by both system memory and its cgroup."""
     found = [
         int(line.split()[1]) * 1024
-        for line in _text(proc / "meminfo").splitlines()
+        for line in text_or_empty(proc / "meminfo").splitlines()
         if line.startswith("MemAvailable:")
     ]  # fmt: skip
-    for line in _text(proc / "self/cgroup").splitlines():
+    for line in text_or_empty(proc / "self/cgroup").splitlines():
         if line.startswith("0::/"):
             group = groups / line[4:]
-            most, now = _text(group / "memory.max").strip(), _text(group / "memory.current").strip()
+            most, now = text_or_empty(group / "memory.max").strip(), text_or_empty(group / "memory.current").strip()
             if is_number(most) and is_number(now):
                 found.append(int(most) - int(now) + _page_cache(group))
     return min(found, default=1 << 40)
@@ -25,13 +26,5 @@ def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup"
 
 def _page_cache(group: Path) -> int:
     """Return the cached file data that counts towards a cgroup's usage, but that the kernel can reclaim."""
-    counters = (line.partition(" ") for line in _text(group / "memory.stat").splitlines())
+    counters = (line.partition(" ") for line in text_or_empty(group / "memory.stat").splitlines())
     return sum(int(value) for name, _, value in counters if name in ("active_file", "inactive_file"))
-
-
-def _text(path: Path) -> str:
-    """Return a file's content, or an empty string if it cannot be read."""
-    try:
-        return path.read_text(encoding="ascii")
-    except OSError:
-        return ""

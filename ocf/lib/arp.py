@@ -12,8 +12,9 @@ import struct
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 
+from ipc.files.descriptors import redirect_to_null
+from ipc.files.optional_files import text_or_empty
 from ocf.lib.netlink import Kernel
 
 _BROADCAST = b"\xff" * 6
@@ -92,9 +93,7 @@ class ArpAnnouncer:
             return
         try:
             os.setsid()
-            null = os.open(os.devnull, os.O_RDWR)
-            for target in range(3):
-                os.dup2(null, target)
+            redirect_to_null(0, 1, 2)
             for _ in range(times):
                 time.sleep(interval_ms / 1000)
                 with contextlib.suppress(OSError):
@@ -141,10 +140,7 @@ def _advertisement(station: AddressBinding) -> bytes:
 
 
 def _forwards(interface: str) -> bool:
-    try:
-        return Path(f"/proc/sys/net/ipv6/conf/{interface}/forwarding").read_text(encoding="ascii").strip() != "0"
-    except OSError:
-        return False
+    return text_or_empty(f"/proc/sys/net/ipv6/conf/{interface}/forwarding").strip() not in ("", "0")
 
 
 def _icmp_socket(station: AddressBinding) -> socket.socket:

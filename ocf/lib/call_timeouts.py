@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from ipc.files.descriptors import redirect_to_null
+
 _READ_BYTES = 65536
 
 
@@ -68,9 +70,7 @@ def _run_child(question: Callable[[], str], reader: int, writer: int) -> None:
     """
     try:
         os.close(reader)
-        null = os.open(os.devnull, os.O_RDWR)
-        for number in range(3):
-            os.dup2(null, number)
+        redirect_to_null(0, 1, 2)
         os.setsid()
         data = b"+" + question().encode("utf-8", "surrogateescape")
         while data:

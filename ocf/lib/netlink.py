@@ -1,7 +1,6 @@
 """Query and change IP addresses, interfaces and routes through netlink."""
 
 import errno
-import fcntl
 import os
 import socket
 from collections.abc import Iterator
@@ -23,6 +22,7 @@ from pyroute2.netlink.rtnl.ifaddrmsg import (
 from pyroute2.netlink.rtnl.ifinfmsg import IFF_LOOPBACK, IFF_NOARP, IFF_RUNNING, IFF_UP, ifinfmsg
 from pyroute2.netlink.rtnl.rtmsg import rtmsg
 
+from ipc.files.descriptors import exclusive_lock
 from ipc.system.netlink import Filter, Message, RouteSocket, local_address, message
 
 _KERNEL_PROTOCOLS = (1, 2, 3)
@@ -253,7 +253,9 @@ class Kernel:
         if ":" in address.ip:
             yield  # IPv6 has no secondary addresses
             return
-        with _namespace_lock():
+        # All agents in this network namespace share the lock. It prevents one agent from resetting the
+        # `promote_secondaries` sysctl while another still needs it.
+        with exclusive_lock("/proc/thread-self/ns/net"):
             settings = self._kernel.link(index=address.index).get_nested("IFLA_AF_SPEC", "AF_INET")
             on = settings and settings["promote_secondaries"]
             if not on:
@@ -386,17 +388,3 @@ class _Ipv4Settings(nlmsg):  # type: ignore[misc]
 
             class Settings(nla):  # type: ignore[misc]
                 nla_map = ((20, "PROMOTE_SECONDARIES", "uint32"),)
-
-
-@contextmanager
-def _namespace_lock() -> Iterator[None]:
-    """Hold a lock that is shared by all agents in this network namespace.
-
-    The lock prevents one agent from resetting the `promote_secondaries` sysctl while another still needs it.
-    """
-    descriptor = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX)
-        yield
-    finally:
-        os.close(descriptor)

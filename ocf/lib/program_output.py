@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
+from ipc.files.descriptors import closing_descriptor
 from ipc.system.programs import ProgramResult
 
 _ACTION_S_MAX = 7 * 24 * 3600.0
@@ -59,8 +60,7 @@ def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: f
             process.stdin.close()
     outputs = {each.fileno(): bytearray() for each in (process.stdout, process.stderr) if each is not None}
     deadline = time.monotonic() + limit_s
-    end = os.pidfd_open(process.pid)
-    try:
+    with closing_descriptor(os.pidfd_open(process.pid)) as end:
         poller = select.poll()
         for number in (end, *outputs):
             poller.register(number, select.POLLIN)
@@ -75,8 +75,6 @@ def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: f
             for number in ready:
                 if number != end and not _read_available(number, outputs[number], most):
                     poller.unregister(number)
-    finally:
-        os.close(end)
     process.wait()
     for number, kept in outputs.items():
         for _ in range(_LAST_READS):

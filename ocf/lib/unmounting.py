@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from ipc.files.optional_files import text_or_empty
 from ipc.system.waiting import wait_for
 from ocf import processes
 from ocf.agent import Exit, fail
@@ -388,7 +389,4 @@ def _is_within_any(path: str, directories: Sequence[str]) -> bool:
 
 
 def _text(path: Path) -> str:
-    try:
-        return path.read_text(encoding="utf-8", errors="surrogateescape")
-    except OSError:
-        return ""
+    return text_or_empty(path, errors="surrogateescape")

@@ -15,7 +15,7 @@ OUTSIDE = {
     "asyncio", "fcntl", "logging", "multiprocessing", "os", "queue", "random", "select", "selectors", "shutil",
     "signal", "socket", "subprocess", "tempfile", "threading", "time",
 }  # fmt: skip
-FILE_ACCESS = {"open", "read_text", "read_bytes", "write_text", "write_bytes", "mkdir", "unlink"}
+FILE_ACCESS = {"open", "read_text", "read_bytes", "text_or_empty", "write_text", "write_bytes", "mkdir", "unlink"}
 
 SHELLS = {
     "cib": {"disk", "store"},
