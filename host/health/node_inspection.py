@@ -43,7 +43,7 @@ from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
 from manage.actions.node_inspection import inspect_node
 from manage.actions.remote_node_requests import joined_machines
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.actions.run_on_nodes import PARALLEL_NODES_MAX, map_nodes
 from manage.agents.agent_process import run_agent_locally
 from manage.agents.manual_operations import operation_on
 from manage.agents.metadata import read_metadata
@@ -115,8 +115,7 @@ def inspect_nodes(backend: Backend, told: Sequence[Finding]) -> Inspection:
     document = backend.parsed()
     members = backend.client().state().members
     names = inspectable_nodes(document, members)
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        sights = dict(zip(names, pool.map(partial(_ask, document), names), strict=True))
+    sights = map_nodes(partial(_ask, document), names)
     merged: dict[bytes, tuple[Finding, list[str]]] = {}
     versions = _reported_versions({name: seen for name, seen in sights.items() if name not in members})
     result = Inspection([], _failover_facts(sights), set(), versions)
@@ -143,8 +142,7 @@ def inspect_for_failover(
 ) -> tuple[dict[str, NodeFacts], dict[str, str]]:
     """Run only the failover checks on nodes. Return the results, and the error of each node that did not finish."""
     ask = partial(_ask, document, question=msgspec.json.encode(scope))
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        observations = dict(zip(nodes, pool.map(ask, nodes), strict=True))
+    observations = map_nodes(ask, nodes)
     findings = ((name, each.finding) for name, seen in observations.items() for each in seen if each.finding)
     return _failover_facts(observations), {name: each.cause for name, each in findings if each.code == _NOT_RUN}
 
@@ -192,8 +190,7 @@ def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
 
 def versions_by_node(document: Document, nodes: Sequence[str]) -> dict[str, str]:
     """Ask nodes for the version that they run. Nodes that do not answer are omitted."""
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        return _reported_versions(dict(zip(nodes, pool.map(partial(_ask, document), nodes), strict=True)))
+    return _reported_versions(map_nodes(partial(_ask, document), nodes))
 
 
 def _reported_versions(observations: dict[str, list[Observation]]) -> dict[str, str]:
@@ -202,8 +199,7 @@ def _reported_versions(observations: dict[str, list[Observation]]) -> dict[str, 
 
 def addresses_by_node(document: Document, nodes: Sequence[str]) -> dict[str, tuple[str, ...]]:
     """Ask nodes for all their IP addresses. Nodes that do not report any are omitted."""
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        return _reported_addresses(dict(zip(nodes, pool.map(partial(_ask, document), nodes), strict=True)))
+    return _reported_addresses(map_nodes(partial(_ask, document), nodes))
 
 
 def _reported_addresses(observations: dict[str, list[Observation]]) -> dict[str, tuple[str, ...]]:

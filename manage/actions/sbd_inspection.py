@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import msgspec
@@ -16,7 +15,7 @@ from crmd.recorded.fencer_adapter import devices_of
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
 from manage.actions.multipath import read_multipath_timeouts
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.actions.run_on_nodes import map_nodes
 from manage.actions.sbd import SbdDaemon, query_sbd_daemons, read_timeouts, read_uuids, watched_uuids
 from manage.actions.shared_disks import resolved
 from stonith.device import Device
@@ -68,8 +67,7 @@ def read_disks(document: Document, daemons: Sequence[SbdDaemon]) -> list[SbdNode
 
 def inspect_members(document: Document, members: Sequence[str]) -> list[SbdNode]:
     """Ask the members' controllers, which needs neither remote commands nor ssh."""
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        return list(pool.map(partial(_inspect, named_disks(*enabled_devices(document))), members))
+    return list(map_nodes(partial(_inspect, named_disks(*enabled_devices(document))), members).values())
 
 
 def _inspect(named: list[str], node: str) -> SbdNode:

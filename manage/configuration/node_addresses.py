@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import msgspec
@@ -12,7 +11,7 @@ import msgspec
 from crmd.client import Client, ClientError, names_server
 from ipc import entry_points
 from ipc.system.node_name import local_node_name
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX, ClusterTransportUnavailable, through_cluster
+from manage.actions.run_on_nodes import ClusterTransportUnavailable, map_nodes, through_cluster
 from ocf.lib.configured_addresses import canonical, link_addresses
 from ocf.lib.machine_addresses import permanent_addresses
 
@@ -44,9 +43,8 @@ def known_to_cluster(client: Client) -> dict[str, str]:
     except ClientError:
         return found
     others = [name for name in status.view.names if name != status.node] if status.view else []
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        for addresses in pool.map(_query, others):
-            found |= addresses
+    for addresses in map_nodes(_query, others).values():
+        found |= addresses
     for link in status.links:
         found |= {
             canonical(ip): f"the address of {node} on the cluster link '{link.name}'" for node, ip in link.addresses

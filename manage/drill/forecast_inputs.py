@@ -6,7 +6,6 @@ They describe the past, so they guarantee nothing about a future failover.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 from msgspec import Struct
@@ -27,7 +26,7 @@ from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.messages import Status
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.node_name import local_node_name
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.actions.run_on_nodes import map_nodes
 from manage.actions.sbd import longest_wait
 from manage.cib_backend import Backend
 from manage.drill.quorum import Votes, corosync_votes
@@ -103,8 +102,7 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
         members, fencings, messaging = client.state().members, client.fence_history(), client.messaging()
     except ClientError:
         return Evidence()
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        told = [each for answers in pool.map(lambda member: list(_ask(member)), members) for each in answers]
+    told = [each for answers in map_nodes(lambda member: list(_ask(member)), members).values() for each in answers]
     starts = tuple(each for each in told if isinstance(each, Starts))
     checks = tuple(each for each in told if isinstance(each, FencingChecked))
     found = Evidence(starts, checks, tuple(fencing_views(fencings)), messaging, messaging.deadtime_ms)

@@ -9,7 +9,6 @@ import math
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
 from msgspec.structs import replace
@@ -22,7 +21,7 @@ from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.actions.run_on_nodes import map_nodes
 from manage.common.durations import human_duration
 from manage.history.log_locations import INCIDENTS, HistorySource, NodeLogs
 from manage.history.transition_summary import listed
@@ -107,8 +106,7 @@ def _ask_members(nodes: Iterable[str], since: int) -> dict[str, NodeIncidents | 
         if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
             raise Failure(error.rc, error.text) from error
         return None
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        return dict(zip(names, pool.map(lambda name: _ask(name, since), names), strict=True))
+    return map_nodes(lambda name: _ask(name, since), names)
 
 
 def _ask(node: str, since: int) -> NodeIncidents | str:

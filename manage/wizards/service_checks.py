@@ -5,14 +5,13 @@ from __future__ import annotations
 import io
 import shlex
 from collections.abc import Mapping
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from manage.actions.run_on_nodes import (
-    PARALLEL_NODES_MAX,
     ClusterTransportUnavailable,
     command_error_text,
     is_local_node,
+    map_nodes,
     script,
     through_cluster,
 )
@@ -37,11 +36,9 @@ def check_service_units(copy: WorkingCopy, values: Mapping[str, str]) -> Checked
     units = unit_names(values["unit"])
     online = {state.get("uname") for state in copy.cib.iterfind("status/node_state") if state.get("join") == "member"}
     nodes = [name for name in copy.member_names() if name in online]
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        answers = list(pool.map(partial(_unit_states, units), nodes))
     running: list[str] = []
     warnings: list[str] = []
-    for node, answer in zip(nodes, answers, strict=True):
+    for node, answer in map_nodes(partial(_unit_states, units), nodes).items():
         if isinstance(answer, str):
             warnings += [f"the units on {node} could not be checked: {answer}"] if answer else []
             continue

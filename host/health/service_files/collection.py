@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import zlib
 from collections.abc import Callable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
 
 import msgspec
@@ -16,7 +15,7 @@ from host.health.failover.node_facts import NodeFacts
 from host.health.service_files.differences import with_parents
 from host.health.service_files.items import Examined, Item, NodeStates, Question
 from manage.actions.node_inspection import inspect_node
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
+from manage.actions.run_on_nodes import map_nodes
 
 TOPIC = "service-files"
 _ROUNDS_MAX = 4
@@ -32,8 +31,7 @@ def examine_nodes(document: Document, facts: Mapping[str, NodeFacts], *, with_ti
     question = Question(with_parents(listed), names, addresses, with_times)
     # Equal answers share one object, so that memory does not grow with the number of nodes.
     ask = partial(_ask, document, question, cache(_decoded))
-    with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
-        return dict(zip(facts, pool.map(ask, facts), strict=True))
+    return map_nodes(ask, facts)
 
 
 def _ask(
