@@ -48,11 +48,6 @@ def add_remote_node(name: str) -> Request:
     return _modify("nodes", f"{tag('node', [('id', name), ('uname', name), ('type', 'remote')])}/>")
 
 
-def remove_node(node_id: str) -> Request:
-    """Return a request that deletes a node from the `nodes` section, which also removes its quorum vote."""
-    return Request("delete", xpath=f"/cib/configuration/nodes/node[@id='{node_id}']")
-
-
 def _modify(section: str, inside: str, *, score_update: bool = False) -> Request:
     xml = f"<{section}>{inside}</{section}>".encode()
     return Request("modify", section=section, xml=xml, allow_create=True, score_update=score_update)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from importlib import import_module
 from itertools import count
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Literal, TypeVar
@@ -325,7 +324,7 @@ class Client:
         with self._connect() as connection:
             _send(connection, Subscribe(1, self._user))
             while True:
-                event = event_of(_receive(connection, None))
+                event = _event_of(_receive(connection, None))
                 if event is not None:
                     yield event
 
@@ -353,7 +352,7 @@ class Client:
                 return _expect(reply, kind)
 
 
-def event_of(reply: ClientReply) -> WatchEvent | None:
+def _event_of(reply: ClientReply) -> WatchEvent | None:
     """Return `reply` if it notifies a watching client of a cluster change, or None for any other message.
 
     Raise `ClientError` if the controller has ended the subscription.
@@ -437,12 +436,3 @@ def _receive(connection: FramedSocket, timeout_s: float | None) -> ClientReply:
 def names_server() -> bool:
     """Return whether CIB_server or CIB_port selects a remote cluster."""
     return bool(os.environ.get("CIB_server") or os.environ.get("CIB_port"))  # noqa: SIM112
-
-
-if not TYPE_CHECKING:
-
-    def __getattr__(name: str) -> type:
-        """Provide `AsyncClient` on first use, because importing asyncio would slow down every command."""
-        if name != "AsyncClient":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return import_module("crmd.async_client").AsyncClient

@@ -199,11 +199,6 @@ class AgentProcesses:
         self._unsent.append((REQUEST.pack(SPOILT if signalled else FREE, run_id), []))
         self._send()
 
-    def pid(self, run_id: int) -> int:
-        """Return a run's pid, which is also its process group id, or 0 if it has not started or has ended."""
-        process = self._processes.get(run_id)
-        return process.pid if process is not None else 0
-
     def close(self) -> None:
         """Disconnect from the worker, which exits once the running agents have finished."""
         if self._control is not None:

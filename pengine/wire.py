@@ -113,7 +113,6 @@ WorkerReply = Outcome | Refused | Seen
 
 
 _encoder = msgspec.msgpack.Encoder()
-_decode_graph: Callable[[bytes], Graph] = msgpack_decoder(Graph)
 _decode_request: Callable[[bytes], WorkerRequest] = msgpack_decoder(WorkerRequest)
 _decode_reply: Callable[[bytes], WorkerReply] = msgpack_decoder(WorkerReply)
 
@@ -146,16 +145,3 @@ def decode_reply(data: bytes) -> WorkerReply:
         return _decode_reply(data)
     except msgspec.MsgspecError as error:
         raise WireError(f"invalid scheduler reply: {error}") from error
-
-
-def encode_graph(graph: Graph) -> bytes:
-    """Encode a transition graph as MessagePack."""
-    return _encoder.encode(graph)
-
-
-def decode_graph(data: bytes) -> Graph:
-    """Decode a transition graph. Raise `WireError` if it is malformed."""
-    try:
-        return _decode_graph(data)
-    except msgspec.MsgspecError as error:
-        raise WireError(f"not a transition graph: {error}") from error

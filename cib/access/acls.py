@@ -72,11 +72,6 @@ class Access:
         """Whether the user may write the ACL section, and so can obtain any permission."""
 
     @property
-    def is_empty(self) -> bool:
-        """Whether the user has no permissions at all, and therefore no access."""
-        return not self.permissions
-
-    @property
     def writes_nothing(self) -> bool:
         """Whether the user has no write permission, regardless of the document's content."""
         return not any(mark is Mark.WRITE for mark, _ in self.permissions)

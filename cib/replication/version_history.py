@@ -17,7 +17,6 @@ from enum import Enum
 import msgspec
 
 from cib.values.version import CibVersion, ConfigurationVersion
-from ipc.transport.safe_decoding import from_json
 
 RECENT_MAX = 128
 """The number of versions in a history. Older versions cannot be distinguished from diverged ones."""
@@ -74,11 +73,6 @@ class HistoryPoint(msgspec.Struct, frozen=True):
     """The newest configuration versions, oldest first, the present one included."""
     members: tuple[str, ...] = ()
     """The members of the view in which the newest configuration version was made or confirmed."""
-
-    @property
-    def predecessor(self) -> str:
-        """The digest of the version before the newest; empty for the first."""
-        return self.recent[-2].digest if len(self.recent) > 1 else ""
 
 
 class CommitMark(msgspec.Struct, frozen=True):
@@ -215,33 +209,3 @@ def start(version: CibVersion, digest: str) -> HistoryPoint:
     """Return a one-entry history for a document whose past is unknown."""
     entry = ChainEntry(version.configuration, digest)
     return HistoryPoint(version, digest, NO_STAMP, version.configuration, (entry,))
-
-
-class HistoryError(ValueError):
-    """The data is not a valid history record."""
-
-
-class _Record(msgspec.Struct, frozen=True):
-    """A serialised history, with a format number so that newer formats can be detected."""
-
-    format: int
-    point: HistoryPoint
-
-
-_FORMAT = 1
-
-
-def encode(point: HistoryPoint) -> bytes:
-    """Serialise a history as one line of JSON."""
-    return msgspec.json.encode(_Record(_FORMAT, point)) + b"\n"
-
-
-def decode(data: bytes) -> HistoryPoint:
-    """Parse the output of `encode`. Raise `HistoryError` if it is invalid."""
-    try:
-        record = from_json(data, _Record)
-    except msgspec.MsgspecError as error:
-        raise HistoryError(f"not a history record: {error}") from error
-    if record.format != _FORMAT:
-        raise HistoryError(f"history record has format {record.format}, expected {_FORMAT}")
-    return record.point

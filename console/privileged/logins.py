@@ -16,7 +16,7 @@ import msgspec
 
 from cib.access.acls import EXEMPT
 from console.privileged.sessions import KEY_BYTES, VALID_S, LoginSession, read, renewed, sign
-from crmd.remote_access.credential_files import SESSIONS, USERS, UnusableFile, read_private, users_of
+from crmd.remote_access.credential_files import SESSIONS, USERS, UnusableFile, file_stamp, read_private, users_of
 from crmd.remote_access.users import Password, RemoteUsers, without_token
 from ipc.files.atomic_write import replace_file
 
@@ -160,7 +160,7 @@ class SessionManager:
 
     def _reload_files(self) -> None:
         """Reload the users and the signing key if their files have changed."""
-        now = [_stamp_of(self._directory / name) for name in (USERS, SESSIONS)]
+        now = [file_stamp(self._directory / name) for name in (USERS, SESSIONS)]
         if now == self._stamp:
             return
         self._stamp = now
@@ -178,14 +178,6 @@ class SessionManager:
 def is_of_token(session: LoginSession) -> bool:
     """Return whether a session began with an API token."""
     return session.proof.startswith(_TOKEN)
-
-
-def _stamp_of(path: Path) -> tuple[int, int, int]:
-    try:
-        found = path.stat()
-    except OSError:
-        return (0, 0, 0)
-    return (found.st_ctime_ns, found.st_ino, found.st_size)
 
 
 def _proof(password: Password) -> str:

@@ -86,11 +86,6 @@ class QuorumSettings(Struct, frozen=True):
         wins_tie = any(node.id in winners and node.name in names for node in self.nodes)
         return is_quorate(votes, self.expected_votes, two_node=self.two_node, wins_tie=wins_tie)
 
-    def gains_quorum(self, names: Collection[str], *, with_device: bool) -> bool:
-        """Return whether these nodes get quorum when Corosync starts on all of them, and on no other node."""
-        votes = self.votes_of(names, with_device=with_device)
-        return votes >= (self.expected_votes if self.wait_for_all else self.votes_needed)
-
 
 def is_quorate(votes: int, expected: int, *, two_node: bool, wins_tie: bool) -> bool:
     """Return whether a partition with these votes keeps quorum."""

@@ -181,11 +181,6 @@ def with_next_version(text: str) -> str:
     return with_value(text, "totem.config_version", str(version + 1)) if version else text
 
 
-def votes_needed(root: Section) -> int:
-    """Return the number of votes required for quorum according to corosync.conf."""
-    return read_quorum(root).votes_needed
-
-
 def is_address(word: str) -> bool:
     """Return whether a string is an IP address rather than a host name."""
     return parsed(word) is not None

@@ -37,11 +37,6 @@ class Placed(Struct, frozen=True):
         return share == "all" or (self.node == self.home) == (share == "local")
 
 
-def placed(copy: WorkingCopy) -> list[Placed]:
-    """Return the placement of each top-level primitive and group, in configuration order."""
-    return _placed(copy, read_status(copy.document))
-
-
 def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     """Move this node's resources away and return their names. Raises ActionError if no other node is available."""
     status = read_status(copy.document)
@@ -86,6 +81,7 @@ def held(copy: WorkingCopy, here: str) -> Literal["all", "local", "foreign", "no
 
 
 def _placed(copy: WorkingCopy, status: ClusterStatus) -> list[Placed]:
+    """Return the placement of each top-level primitive and group, in configuration order."""
     homes = _homes(copy)
     found = []
     for view in status.resources:

@@ -34,11 +34,6 @@ def exported(elements: list[Element], obscure: tuple[str, ...]) -> Configuration
     return ConfigurationObjects([_export(each, obscure, significant) for each in elements])
 
 
-def values_of(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
-    """Convert one configuration object to a dictionary for JSON output."""
-    return exported([element], obscure).objects[0]
-
-
 def _export(element: Element, obscure: tuple[str, ...], significant: frozenset[str]) -> dict[str, object]:
     own, kind = without_secrets(element, obscure), kind_of(element)
     found = {"kind": kind, **fields_of(own)}

@@ -547,11 +547,6 @@ class WorkingCopy:
                 if not self.index.is_used(made):
                     self.document.set_attribute(target, "id", made)
 
-    def get_value(self, path: str) -> str:
-        """Return the value at a path that `set_value` accepts."""
-        target, attribute = find_value(self, path)
-        return target.get(attribute, "")
-
     def erase(self, nodes: bool = False) -> None:
         """Remove all objects except the nodes, or only the nodes if `nodes` is set."""
         self.empty_sections(nodes)

@@ -5,11 +5,7 @@ An empty `id` on a set, rule or operation means that the line gave none. `xml_bu
 
 from __future__ import annotations
 
-from typing import Literal
-
 from msgspec import Struct
-
-SetKind = Literal["params", "meta", "utilization", "attributes"]
 
 
 class Pair(Struct, frozen=True):

@@ -20,7 +20,7 @@ FILE_ACCESS = {"open", "read_text", "read_bytes", "text_or_empty", "write_text",
 SHELLS = {
     "cib": {"disk", "store"},
     "crmd": {
-        "__main__", "alerts.agent_runner", "alerts.dispatcher", "alerts.worker", "async_client",
+        "__main__", "alerts.agent_runner", "alerts.dispatcher", "alerts.worker",
         "classic_import.importer", "classic_import.haresources", "classic_import.input_files",
         "classic_import.unapplied_edit", "client",
         "corosync_conf", "daemon", "helper_process", "incidents.storage", "incidents.tracker", "log",

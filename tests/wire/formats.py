@@ -68,12 +68,6 @@ FORMATS = {
         "cib.disk.start:StoreRecord",
         "cib.store_start:StoreRecord",
     ),
-    "disk: history of the CIB": (
-        JSON,
-        "cib.replication.version_history:_Record",
-        "cib.replication.history:_Record",
-        "cib.history:_Record",
-    ),
     "disk: a CIB that was set aside": (JSON, "cib.store:KeptCib"),
     "disk: the executor's head": (PACKED, "lrmd.saved_state_files:SavedHead", "lrmd.run_directory:SavedHead"),
     "disk: the executor's resources": (

@@ -76,7 +76,7 @@ def messages(data, scratch):
     for decode in (executor.decode_from_controller, executor.decode_from_executor):
         with suppress(executor.MalformedExecutorMessage):
             decode(data)
-    for decode in (engine.decode_request, engine.decode_reply, engine.decode_graph):
+    for decode in (engine.decode_request, engine.decode_reply):
         with suppress(engine.WireError):
             decode(data)
 

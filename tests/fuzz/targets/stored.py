@@ -15,13 +15,11 @@ from tests.fuzz.target import NOW, fresh, seed, target
 @target(
     "disk: heartbeat's",
     "disk: the arbiter's",
-    "disk: history",
     "disk: an incident",
     "disk: unfinished",
     "disk: the last drill",
 )
 def stored_state(data, scratch):
-    from cib.replication import version_history
     from crmd.incidents import last_drill_result, storage
     from heartbeat.daemon import state_file
     from heartbeat.tiebreak.arbiter_daemon import read_arbiter_state
@@ -32,8 +30,6 @@ def stored_state(data, scratch):
         state_file.read_state(scratch)
     with suppress(ValueError):
         read_arbiter_state(scratch / "arbiter")
-    with suppress(version_history.HistoryError):
-        version_history.decode(data)
     kept = storage.IncidentFiles(scratch)
     kept.account(0), kept.starts(), kept.keep([b"{}"], None), last_drill_result.load_drill_result(scratch)
 

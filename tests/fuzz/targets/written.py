@@ -84,6 +84,7 @@ def haresources(data, scratch):
 @target()
 def corosync_conf(data, scratch):
     from heartbeat.config import corosync_conf as conf
+    from heartbeat.corosync.quorum_settings import read_quorum
     from host.adoption.corosync_conf import read_corosync_conf
     from host.backups import corosync_files
     from host.corosync import node_list
@@ -99,7 +100,7 @@ def corosync_conf(data, scratch):
     with suppress(conf.BadConf):
         names = [each.name for each in node_list.listed(conf.parse(said))]
         grown = node_list.with_next_version(node_list.with_node(said, "newcomer", {0: "192.0.2.77", 1: "192.0.2.78"}))
-        node_list.votes_needed(conf.parse(grown)), node_list.port_of(conf.parse(grown), 0)
+        read_quorum(conf.parse(grown)).votes_needed, node_list.port_of(conf.parse(grown), 0)
         shrunk = node_list.with_two_node(node_list.without_node(grown, "newcomer"))
         assert [each.name for each in node_list.listed(conf.parse(shrunk))] == names
     with suppress(Failure):

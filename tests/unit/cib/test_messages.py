@@ -17,7 +17,7 @@ from cib.replica_messages import (
     Snapshot,
     Update,
 )
-from cib.replication.version_history import HistoryError, HistoryPoint, Stamp, WriteId, decode, encode, extend, start
+from cib.replication.version_history import HistoryPoint, Stamp, WriteId, extend, start
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
 
@@ -55,14 +55,3 @@ SETTLED = Settled(ID, 7, VERSION, configuration=True, results=(b"<x/>",))
 def test_message_round_trip(message: ReplicaMessage) -> None:
     data = msgspec.msgpack.encode(message)
     assert msgspec.msgpack.decode(data, type=ReplicaMessage) == message
-
-
-def test_history_round_trip() -> None:
-    assert decode(encode(POINT)) == POINT
-    assert POINT.predecessor == "aa"
-
-
-@pytest.mark.parametrize("data", [b"", b"{}", b"[1]", b'{"format": 99, "point": {}}', b"\xff"])
-def test_a_damaged_history_is_refused(data: bytes) -> None:
-    with pytest.raises(HistoryError):
-        decode(data)

@@ -155,7 +155,7 @@ def test_edit_records_its_base_version() -> None:
     files = written("a", "b")
     base = opened(files).point
     edited(files, b'description="b"', b'description="by hand"')
-    assert opened(files).point.predecessor == base.digest
+    assert opened(files).point.recent[-2].digest == base.digest
 
 
 def test_edit_survives_a_power_cut_during_its_import() -> None:

@@ -66,5 +66,5 @@ def test_saved_wizard_parameters(copy, tmp_path, replaces):
     with pytest.raises(WizardError):
         store.delete("../shop")
     store.apply("shop", copy, replace=replaces)
-    assert copy.get_value("virtual-ip.ip") == "192.0.2.20"
+    assert copy.root.xpath("//primitive[@id='virtual-ip']//nvpair[@name='ip']/@value") == ["192.0.2.20"]
     assert (copy.find("db") is None, "dc-version" in copy.text) == (replaces, True)

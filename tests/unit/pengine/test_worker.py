@@ -17,7 +17,7 @@ from pengine.document.cluster_state import ClusterState
 from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
 from pengine.scheduler import schedule
 from pengine.unpack import LiveDocument, unpack
-from pengine.wire import ApplyPatch, LoadDocument, Outcome, Refused, Schedule, WireError, decode_graph, encode_graph
+from pengine.wire import ApplyPatch, LoadDocument, Outcome, Refused, Schedule, WireError
 from pengine.worker import Worker
 from tests.transcripts.pengine.clusters import NOW, build
 
@@ -150,7 +150,7 @@ def test_patch_for_another_version_blocks_scheduling() -> None:
 
 def test_graph_round_trip() -> None:
     graph = schedule(unpack(Document.from_bytes(document(TEXT))), NOW).graph
-    assert decode_graph(encode_graph(graph)) == graph
+    assert wire.decode_reply(wire.encode_reply(Outcome(1, graph))) == Outcome(1, graph)
 
 
 def test_every_action_field_round_trips() -> None:
@@ -162,13 +162,13 @@ def test_every_action_field_round_trips() -> None:
     bare = Action(8, PSEUDO_EVENT, "all_stopped", "all_stopped")
     synapses = (Synapse(0, 1_000_000, (action,), ()), Synapse(1, 0, (bare,), (7,)))
     graph = Graph(3, 60_000, 90_000, "INFINITY", "1", 4, 5, 1_700_000_000, synapses, "1min", "90s")
-    assert decode_graph(encode_graph(graph)) == graph
+    assert wire.decode_reply(wire.encode_reply(Outcome(1, graph))) == Outcome(1, graph)
 
 
 @pytest.mark.parametrize("value", [[], "graph", [1, 2], {"synapses": []}, [0, 0, 0, "", "", 0, 0, None, [[0]], "", ""]])
 def test_invalid_graph_is_rejected(value: object) -> None:
-    with pytest.raises(WireError, match="not a transition graph"):
-        decode_graph(msgspec.msgpack.encode(value))
+    with pytest.raises(WireError, match="invalid scheduler reply"):
+        wire.decode_reply(msgspec.msgpack.encode(Outcome(1, value)))
 
 
 def test_process_replies_on_stdout_and_exits_at_eof() -> None:

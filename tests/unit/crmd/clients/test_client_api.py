@@ -3,7 +3,7 @@
 import asyncio
 import os
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import closing
 from pathlib import Path
 from typing import TypeVar
@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from cib.access.user_permission_summary import Part
 from cib.errors import AccessDeniedError, NotFoundError
 from cib.requests import Request
-from crmd.async_client import AsyncClient
 from crmd.client import Client, ClientError, NotConnected, WatchEvent
 from crmd.messages import (
     ApplyCib,
@@ -161,6 +160,17 @@ def test_client_is_named_after_its_script() -> None:
     assert program_of([""]) == "tool"
 
 
+async def subscribed(node: Node) -> AsyncIterator[WatchEvent]:
+    connection = await unix_sockets.connect(node.directories.crmd_socket)
+    try:
+        connection.send(encode(Subscribe(1)))
+        while (payload := await connection.receive()) is not None:
+            if isinstance(reply := decode_reply(payload), WatchEvent):
+                yield reply
+    finally:
+        connection.close()
+
+
 def test_watch_sends_a_snapshot_and_then_changes(node: Node) -> None:
     loop_calls: list[Callable[[], None]] = [
         lambda: node.api.patched(lambda: b"<diff/>", (0, 5, 2)),
@@ -170,7 +180,7 @@ def test_watch_sends_a_snapshot_and_then_changes(node: Node) -> None:
     async def watch() -> list[WatchEvent]:
         seen: list[WatchEvent] = []
         async with await node.api.listen(node.directories.crmd_socket):
-            async for event in AsyncClient(node.directories).watch():
+            async for event in subscribed(node):
                 seen.append(event)
                 if len(seen) >= 2 and loop_calls:
                     loop_calls.pop(0)()
@@ -196,7 +206,7 @@ def test_stalled_watcher_is_bounded_and_delays_no_other_client(node: Node) -> No
         async with await node.api.listen(node.directories.crmd_socket):
             slow = await unix_sockets.connect(node.directories.crmd_socket)
             slow.send(encode(Subscribe(7)))
-            quick = AsyncClient(node.directories).watch()
+            quick = subscribed(node)
             await anext(quick)
             await anext(quick)
             seen: list[int] = []
@@ -376,7 +386,7 @@ def test_restricted_watcher_gets_the_filtered_cib_instead_of_patches(
     async def watch() -> list[WatchEvent]:
         seen: list[WatchEvent] = []
         async with await node.api.listen(node.directories.crmd_socket):
-            async for event in AsyncClient(node.directories).watch():
+            async for event in subscribed(node):
                 seen.append(event)
                 if len(seen) == 2:
                     # Two changes that come together are told once; lists that are taken away are noticed.

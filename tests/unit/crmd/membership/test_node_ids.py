@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.configuration import node_id
-from cib.property_requests import add_node, remove_node
+from cib.property_requests import add_node
 from cib.requests import Request
 from crmd.messages import ApplyCib, Done, UpdateAttribute
 from crmd.recorded.node_ids import NodeNumbers
@@ -32,7 +32,8 @@ def test_ids_are_never_reused_after_configuration_changes() -> None:
     cluster.run(2000)
     cluster.settle()
     gone = Request("delete", xpath="//nvpair[@name='last-node-id']")
-    change(cluster, remove_node("4"), Request("delete", xpath="/cib/status/node_state[@id='4']"), gone)
+    removal = Request("delete", xpath="/cib/configuration/nodes/node[@id='4']")
+    change(cluster, removal, Request("delete", xpath="/cib/status/node_state[@id='4']"), gone)
     copy = WorkingCopy.from_bytes(cluster.controller("n1").document.to_bytes())
     enter_node(copy, "n5")
     assert [element.get("id") for element in copy.objects() if element.tag == "node"] == ["1", "2", "3", "5"]

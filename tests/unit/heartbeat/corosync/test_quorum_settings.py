@@ -77,7 +77,7 @@ def test_both_drills_agree_on_which_node_has_quorum_alone(size, options, winners
 
 def test_two_node_implies_wait_for_all():
     pairs = (read_quorum(parse(conf(2, f"two_node=1 {more}"))) for more in ("", "wait_for_all=0"))
-    assert [quorum.gains_quorum(["n1"], with_device=False) for quorum in pairs] == [False, True]
+    assert [quorum.wait_for_all for quorum in pairs] == [True, False]
 
 
 def test_a_value_that_is_not_a_number_is_named():

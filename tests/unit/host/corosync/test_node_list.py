@@ -3,6 +3,7 @@
 import pytest
 
 from heartbeat.config.corosync_conf import BadConf, parse, with_value, without_value
+from heartbeat.corosync.quorum_settings import read_quorum
 from host.corosync import node_list
 from host.corosync.quorum_device import Device, with_device, without_device
 
@@ -14,7 +15,7 @@ def added(text, number, wanted_id=0):
 
 
 def votes(text):
-    return parse(text).get("quorum.two_node"), node_list.votes_needed(parse(text))
+    return parse(text).get("quorum.two_node"), read_quorum(parse(text)).votes_needed
 
 
 def test_two_node_follows_the_number_of_nodes():

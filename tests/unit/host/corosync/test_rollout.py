@@ -7,6 +7,7 @@ import pytest
 
 from crmd.messages import FilesChanged, NodeFiles
 from heartbeat.config.corosync_conf import config_digest, decoded, parse
+from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.file_changes import CorosyncSnapshot, LinkNow, NodeSnapshot, ReloadResult
 from host.corosync import local_corosync, node_list
@@ -28,7 +29,7 @@ class Members:
         path.write_text(text)
         names = tuple(f"n{number}" for number in range(1, running + 1))
         ring = CorosyncSnapshot(
-            conf=config_digest(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text))
+            conf=config_digest(parse(text)), ring=names, votes=running, needed=read_quorum(parse(text)).votes_needed
         )
         self.rings = dict.fromkeys(names, ring)
         self.done, self.texts, self.problem = [], [], ""
