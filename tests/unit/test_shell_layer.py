@@ -11,7 +11,7 @@ RUNNERS = {
     "systemctl", "run_program", "subprocess",
     "service_control", "node_service_control", "remoted_control",
 }  # fmt: skip
-ALLOWED = {("configure_load_save.py", "subprocess")}
+ALLOWED = {("configure_load_save.py", "run_program")}
 """`configure filter` pipes text through the user's own command."""
 
 

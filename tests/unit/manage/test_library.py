@@ -23,6 +23,9 @@ BUILT_IN = {"print", "input", "exit", "quit"}
 GIVEN_ON = {
     "manage/drill/random_drill.py: os.environ",
     "manage/agents/agent_process.py: os.environ",
+    "host/backups/creation.py: os.environ",
+    "host/health/network_managers.py: os.environ",
+    "host/install/file_diversions.py: os.environ",
     "host/joining/remoted_control.py: os.environ",
     "host/rolling_restart/service.py: os.environ",
 }

@@ -120,7 +120,7 @@ class Counted:
 
     def __init__(self, path: Path) -> None:
         self.file, self.count = path.open("rb"), 0
-        self.seek, self.tell = self.file.seek, self.file.tell
+        self.seek, self.tell, self.read = self.file.seek, self.file.tell, self.file.read
 
     def readline(self, most: int = -1) -> bytes:
         """See `IO`."""

@@ -58,7 +58,7 @@ def test_member_without_ssh_prevents_a_partial_shutdown(tmp_path, monkeypatch, a
 
     def ssh(command, **_):
         *_options, node, line = command
-        if node == "n1" and line.endswith(action):
+        if node == "n1" and line.removesuffix(" --force").endswith(action):
             stopped.append(node)
         return subprocess.CompletedProcess(command, 0 if node == "n1" else 255, b"", b"")
 
