@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.document import Document
 from cib.requests import Request
 from cib.status import tag
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS
@@ -32,10 +33,14 @@ def delete_node_attribute(node_id: str, name: str) -> Request:
     return Request("delete", xpath=path, multiple=True)
 
 
-def delete_empty_attribute_set(node_id: str) -> Request:
-    """Return a request that deletes the set that `set_node_attribute` creates, if it is empty and unreferenced."""
-    path = f"/cib/configuration/nodes/node[@id='{node_id}']/instance_attributes[@id='nodes-{node_id}']"
-    return Request("delete", xpath=f"{path}[not(* | comment())][not(@id = //@id-ref)]", multiple=True)
+def delete_empty_attribute_set(document: Document, node_id: str) -> list[Request]:
+    """Return the request that deletes the set that `set_node_attribute` creates, if it is empty and unreferenced."""
+    set_id = f"nodes-{node_id}"
+    # The controller would reject a search for references in the request's own XPath as too costly on a large CIB.
+    if document.root.xpath("configuration//*[@id-ref = $id]", id=set_id):
+        return []
+    path = f"/cib/configuration/nodes/node[@id='{node_id}']/instance_attributes[@id='{set_id}']"
+    return [Request("delete", xpath=f"{path}[not(*)][not(comment())]", multiple=True)]
 
 
 def add_node(node_id: str, uname: str) -> Request:

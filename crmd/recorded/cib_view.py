@@ -447,7 +447,7 @@ class CibView:
         requests = []
         for node in (marked[name] for name in names if name in marked):
             requests += [delete_node_attribute(node.id, mark) for mark in sorted(_MARKS & node.attributes.keys())]
-            requests.append(delete_empty_attribute_set(node.id))
+            requests += delete_empty_attribute_set(self.document, node.id)
         return requests
 
     def apply_settings(self, settings: ClusterSettings) -> None:

@@ -114,6 +114,7 @@ class Coordinator:
             is_held=bool(self._end_standby()),
             has_maintenance=maintenance.is_held(document),
             end_risks=tuple(maintenance.end_risks(document)) if is_idle and run.phase == "manage" else (),
+            has_stale_mark=is_idle and run.phase == "manage" and maintenance.has_stale_mark(document, run.node),
             has_bans=has_bans,
             problems=tuple(self._problems(status, is_idle=is_idle)),
             down=tuple(each.name for each in unserved if each.state != "unknown"),
@@ -148,6 +149,8 @@ class Coordinator:
             case Act.RELEASE:
                 self._write(self._end_standby())
                 self._report(f"{run.node}: standby has ended")
+            case Act.DELETE_MARK:
+                maintenance.delete_mark(self._backend, run.node)
             case Act.END_MAINTENANCE:
                 self._end_maintenance()
             case Act.UNBAN:

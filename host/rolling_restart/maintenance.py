@@ -6,7 +6,9 @@ from collections.abc import Iterator
 
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
-from cib.values.attribute_names import LEFT_RUNNING
+from cib.property_requests import delete_node_attribute
+from cib.values.attribute_names import LEFT_RUNNING, base_name
+from crmd.recorded.left_running import marks
 from host.rolling_restart.run_state import Run
 from manage.actions import rolling_restart_record as record
 from manage.actions import temporary_maintenance
@@ -46,6 +48,27 @@ def begin(backend: Backend, run: Run) -> None:
 
 def end(backend: Backend) -> None:
     edit(backend, lambda copy: temporary_maintenance.end_maintenance(copy, _PROCEDURE))
+
+
+def has_stale_mark(document: Document, node: str) -> bool:
+    """Return whether a DC of release 1.2 has probed all that a node left running, but has kept the node's mark.
+
+    On a CIB of more than about 500 elements, that release rejects its own request to delete the mark. Call this only
+    while the DC is idle, and after the node has rejoined.
+    """
+    if not cluster_options(document).values.get("dc-version", "").startswith("1.2."):
+        return False
+    histories = document.root.xpath("status/node_state[@uname=$node]/lrm/*/lrm_resource[lrm_rsc_op]", node=node)
+    probed = {base_name(each.get("id", "")) for each in histories}
+    left = [each.id for mark in marks(nodes(document)) if mark.node == node for each in mark.resources]
+    return bool(left) and probed.issuperset(map(base_name, left))
+
+
+def delete_mark(backend: Backend, node: str) -> None:
+    """Delete the attribute that lists the resources that a node left running."""
+    backend.apply(
+        [delete_node_attribute(each.id, LEFT_RUNNING) for each in nodes(backend.parsed()) if each.uname == node]
+    )
 
 
 def end_risks(document: Document) -> Iterator[str]:

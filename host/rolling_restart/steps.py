@@ -29,6 +29,7 @@ class Act(Enum):
     START = auto()
     """Start the cluster software on a node that has rebooted."""
     RELEASE = auto()
+    DELETE_MARK = auto()
     END_MAINTENANCE = auto()
     UNBAN = auto()
     STOP = auto()
@@ -54,6 +55,8 @@ class Observation(Struct, frozen=True, kw_only=True):
     """Whether the run's maintenance mode is in effect."""
     end_risks: tuple[str, ...] = ()
     """The reasons against ending that maintenance mode."""
+    has_stale_mark: bool = False
+    """See `host.rolling_restart.maintenance.has_stale_mark`."""
     has_bans: bool = False
     problems: tuple[str, ...] = ()
     """Failed operations, fencing and lost nodes since the run was started or resumed."""
@@ -103,6 +106,8 @@ def decide(run: Run, seen: Observation | None, job: Job | None) -> Decision:
 
 def _when_settled(run: Run, seen: Observation, job: Job | None) -> Decision:
     if run.phase == "manage" and seen.has_maintenance:
+        if seen.has_stale_mark:
+            return Act.DELETE_MARK, ""
         if seen.end_risks:  # The attributes that the probes have set may still be dampened.
             return Act.WAIT if seen.idle_ms < PATIENCE_MS else Act.STOP, "; ".join(seen.end_risks)
         return Act.END_MAINTENANCE, ""

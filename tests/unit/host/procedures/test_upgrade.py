@@ -5,6 +5,8 @@ from functools import partial
 
 import pytest
 
+from cib.tree.xpath_cost import CostGuard
+from cib.values.attribute_names import LEFT_RUNNING
 from host.rolling_restart import control, maintenance, run_state, service
 from lab.simulator.scripted_cluster import DEVICE
 from manage.actions import rolling_restart_record as record
@@ -185,3 +187,18 @@ def test_a_killed_run_is_resumed(pinned, monkeypatch, phase):
     monkeypatch.setattr(service, "is_running", lambda: False)
     assert (pinned.resume().state, pinned.restarted, pinned.interruptions) == ("finished", ["n2"], [])
     assert not in_maintenance()
+
+
+def test_a_run_finishes_on_a_large_cib(cluster, monkeypatch):
+    nodes = cluster(WEB, "property " + " ".join(f"note-{number}=x" for number in range(900)))
+    monkeypatch.setattr(CostGuard, "on", True)
+    assert (nodes.upgrade().state, in_maintenance(), nodes.interruptions) == ("finished", False, [])
+
+
+@pytest.mark.parametrize(("dc_version", "state"), [("1.2.0-2e132445", "finished"), ("2.0.0", "stopped")])
+def test_the_mark_that_a_dc_of_release_1_2_cannot_delete_does_not_stop_a_run(cluster, monkeypatch, dc_version, state):
+    monkeypatch.setattr("crmd.recorded.cib_view.VERSION", dc_version)
+    monkeypatch.setattr("crmd.recorded.cib_view.CibView.clear_marks", lambda *_: [])
+    nodes = cluster(WEB, "location away web -inf: n1")
+    assert (nodes.upgrade("n2").state, nodes.interruptions) == (state, [])
+    assert (LEFT_RUNNING.encode() in LiveBackend().read()) == (state == "stopped")
