@@ -17,6 +17,7 @@ from contextlib import suppress
 from console.privileged.main_loop import PrivilegedProcess, log_note
 from console.privileged.web_settings import WebSettings, path_of, peer_of, proxy_of
 from crmd.remote_access.credential_files import UnusableFile
+from ipc.access.user_groups import find_user
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.system.node_name import local_node_name
@@ -76,10 +77,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 def _usual_user() -> str:
     """Return the console's service account, or `nobody` if it has not been created."""
-    try:
-        return pwd.getpwnam(USER).pw_name
-    except KeyError:
-        return NOBODY
+    return USER if find_user(USER) else NOBODY
 
 
 def _listen(address: str, port: int) -> socket.socket:

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 import msgspec
 
+from ipc.access.user_groups import find_user
 from ocf import processes
 from ocf.lib.program_output import discard_later_output, read_until_exit
 
@@ -52,11 +53,7 @@ def user() -> str:
     """Return the user that alert agents run as, or an empty string to keep the user of this process."""
     if os.geteuid() != 0:
         return ""
-    for name in USERS:
-        with suppress(KeyError):
-            pwd.getpwnam(name)
-            return name
-    return ""
+    return next(filter(find_user, USERS), "")
 
 
 def run(wanted: AlertRun) -> AlertEnded:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import pwd
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -21,7 +20,7 @@ from crmd.serving.remote_node_channels import MachineChannel
 from crmd.serving.subscription import Subscription
 from crmd.wire import encode, number_of
 from ipc import entry_points, exit_codes
-from ipc.access.user_groups import groups_of
+from ipc.access.user_groups import find_user, groups_of, user_name
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
 from ipc.size_limits import DOCUMENT_VARIABLE
@@ -328,15 +327,10 @@ def name_of(uid: int) -> str:
     """Return the user name for a UID. This may block on a directory service."""
     if uid == 0:
         return "root"
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return f"uid{uid}"
+    return user_name(uid) or f"uid{uid}"
 
 
 def trusted_accounts() -> frozenset[int]:
     """Return the UIDs that are exempt from ACLs: root, hacluster and this process's user."""
-    try:
-        return frozenset((0, os.geteuid(), pwd.getpwnam("hacluster").pw_uid))
-    except KeyError:
-        return frozenset((0, os.geteuid()))
+    account = find_user("hacluster")
+    return frozenset((0, os.geteuid(), account.pw_uid if account else 0))

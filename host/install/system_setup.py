@@ -6,9 +6,7 @@ writes those files.
 
 from __future__ import annotations
 
-import grp
 import os
-import pwd
 import shutil
 import sys
 from collections.abc import Callable
@@ -31,7 +29,10 @@ from host.install.installed_paths import OWN_GRAMMARS, SHARED, directory_of_prog
 from host.install.permission_check import permission_warnings
 from host.install.system_files import CONSOLE, settings, units, write
 from host.install.upgraded_files import upgrade_node_files
+from ipc.access.peer_credentials import group_id
+from ipc.access.user_groups import find_user
 from ipc.files.node_directories import NodeDirectories
+from ipc.files.optional_files import text_or_empty
 from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import this_family
 from ipc.system.programs import run_program, systemctl
@@ -141,9 +142,7 @@ def release() -> list[Path]:
 
 def prepare_console() -> None:
     """Create the web console's account and, for a pip installation, its unit. Raises Failure."""
-    try:
-        pwd.getpwnam(WEB_USER)
-    except KeyError:
+    if find_user(WEB_USER) is None:
         run_program(["useradd", "--system", "--user-group", "--home-dir", "/nonexistent", "--no-create-home",
                      "--shell", "/usr/sbin/nologin", WEB_USER])  # fmt: skip
     try:
@@ -156,10 +155,7 @@ def prepare_console() -> None:
 
 
 def _is_on_corosync() -> bool:
-    try:
-        text = (NodeDirectories.from_environment().config / "ha.cf").read_text("utf-8-sig", "replace")
-    except OSError:
-        return False
+    text = text_or_empty(NodeDirectories.from_environment().config / "ha.cf").removeprefix("\N{BYTE ORDER MARK}")
     return any(line.partition("#")[0].lower().split() == ["engine", "corosync"] for line in text.splitlines())
 
 
@@ -264,13 +260,9 @@ def _has_use(path: Path) -> bool:
 
 
 def _make_accounts() -> None:
-    try:
-        grp.getgrnam(GROUP)
-    except KeyError:
+    if group_id() is None:
         run_program(["groupadd", "--system", GROUP])
-    try:
-        pwd.getpwnam(USER)
-    except KeyError:
+    if find_user(USER) is None:
         run_program(["useradd", "--system", "--gid", GROUP, "--home-dir", "/var/lib/pacemaker", "--no-create-home",
                      "--shell", "/usr/sbin/nologin", USER])  # fmt: skip
 

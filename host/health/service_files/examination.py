@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import base64
-import grp
 import hashlib
 import os
-import pwd
 import re
 import stat
 import time
@@ -32,6 +30,7 @@ from host.health.service_files.items import (
     State,
 )
 from host.health.service_files.path_rules import is_excluded, may_be_database, network_mounts, token_pattern, walk
+from ipc.access.user_groups import find_user, group_name, user_name
 from ipc.system.programs import ProgramError, run_program
 from ocf.lib.block_devices import path_of
 from ocf.lib.mounts import is_within
@@ -184,18 +183,12 @@ def _access(path: str, status: os.stat_result) -> str:
 
 @cache
 def _user_name(uid: int) -> str:
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return str(uid)
+    return user_name(uid) or str(uid)
 
 
 @cache
 def _group_name(gid: int) -> str:
-    try:
-        return grp.getgrgid(gid).gr_name
-    except KeyError:
-        return str(gid)
+    return group_name(gid) or str(gid)
 
 
 def _write_problem(directory: str) -> str:
@@ -207,9 +200,8 @@ def _write_problem(directory: str) -> str:
 
 
 def _user_state(name: str) -> State | None:
-    try:
-        account = pwd.getpwnam(name)
-    except KeyError:
+    account = find_user(name)
+    if account is None:
         return None
     groups = sorted(map(_group_name, os.getgrouplist(name, account.pw_gid)))
     return State(" ".join(groups), f"{account.pw_uid}:{account.pw_gid}")
