@@ -11,11 +11,11 @@ import shutil
 import stat
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from pathlib import Path
 from signal import Signals
 
+from ipc.files.descriptors import closing_descriptor
 from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from ocf import agent
@@ -173,8 +173,7 @@ def status_path(call: Call, directory: str) -> str:
     return f"{directory}/{prefix}{call.instance}_{local_node_name()}"
 
 
-@contextmanager
-def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
+def _opened(path: str, flags: int, *, direct: bool) -> AbstractContextManager[int]:
     """Open a file descriptor, falling back to buffered I/O if the filesystem rejects direct I/O with EINVAL."""
     try:
         descriptor = os.open(path, flags | (os.O_DIRECT if direct else 0), 0o644)
@@ -182,10 +181,7 @@ def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
         if not direct or error.errno != errno.EINVAL:
             raise
         descriptor = os.open(path, flags, 0o644)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
+    return closing_descriptor(descriptor)
 
 
 # Agent actions

@@ -12,6 +12,7 @@ import stat
 from pathlib import Path
 
 from crmd.remote_access.users import RemoteUsers, read_users
+from ipc.files.descriptors import closing_descriptor
 from ipc.size_limits import CONFIGURATION_BYTES_MAX, MIB
 
 CA = "ca.pem"
@@ -114,8 +115,7 @@ def _organisation(certificate: object) -> str:
 def read_private(path: Path) -> bytes:
     """Read a secret file. Raise `UnusableFile` if it is unreadable or accessible to other users."""
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
-        try:
+        with closing_descriptor(os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)) as descriptor:
             status = os.fstat(descriptor)
             if not stat.S_ISREG(status.st_mode):
                 raise UnusableFile(f"{path} is not a regular file")
@@ -125,8 +125,6 @@ def read_private(path: Path) -> bytes:
                     f"{shlex.quote(str(path))}; chmod 600 {shlex.quote(str(path))}"
                 )
             return os.read(descriptor, FILE_BYTES_MAX)
-        finally:
-            os.close(descriptor)
     except OSError as error:
         raise UnusableFile(
             f"cannot read {path} ({error.strerror}): run 'crm cluster remote enable' to create it, or "

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
+from ipc.files.descriptors import closing_descriptor
 from ipc.text.config_file_errors import Problem, Severity, checked_lines, has_errors
 
 Method = Literal["crc", "md5", "sha1", "sha256", "aes256-gcm"]
@@ -60,13 +61,11 @@ def read_authkeys(path: Path) -> AuthKeysResult:
         text = f"cannot be read ({error.strerror})"
         expected = "a readable authkeys file with mode 600 that contains the lines `auth N` and `N METHOD KEY`"
         return AuthKeysResult(None, (Problem("error", path, 0, text, expected=expected),))
-    try:
+    with closing_descriptor(descriptor):
         refusals = check_permissions(os.fstat(descriptor), path, os.geteuid())
         if refusals:
             return AuthKeysResult(None, refusals)
         data = os.read(descriptor, FILE_BYTES_MAX + 1)
-    finally:
-        os.close(descriptor)
     return parse_authkeys(data, path)
 
 

@@ -3,30 +3,19 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 
 from ipc import exit_codes
 from ipc.files.atomic_write import replace_file, rewrite_file
-from ipc.tool_error import Failure
+from manage.common.error_conversion import file_errors_as_failure
 
 
 def write_atomically(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
     """Replace a file atomically with `ipc.files.atomic_write.replace_file`. Raises Failure."""
-    _write_or_fail(replace_file, name, data, mode)
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write", name):
+        replace_file(name, data, mode)
 
 
 def rewrite(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
     """Rewrite a file in place with `ipc.files.atomic_write.rewrite_file`. Raises Failure."""
-    _write_or_fail(rewrite_file, name, data, mode)
-
-
-def _write_or_fail(
-    write: Callable[[str | os.PathLike[str], bytes, int | None], None],
-    name: str | os.PathLike[str],
-    data: bytes,
-    mode: int | None,
-) -> None:
-    try:
-        write(name, data, mode)
-    except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {os.fspath(name)}: {error.strerror}") from None
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write", name):
+        rewrite_file(name, data, mode)
