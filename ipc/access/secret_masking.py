@@ -21,6 +21,8 @@ _NAMELESS = re.compile(
             (r"(?<![\w-])user(?:name)?=[^\s,%]{1,128}%", r"""[^\s,"']+"""),
             (r";\s{0,4}(?i:pwd)=", r"""[^\s;"']+"""),  # an ODBC connection string
             (r"\bBearer +", r"""[^\s,"']+"""),
+            # A password may contain "@" and "/". Digits before a "/" are a port.
+            (r"://[^\s/:@\[]{0,128}:", r'(?!\d{1,5}/)(?:(?!://)[^\s"]){1,256}(?=@)'),
             (r"://[^\s/:@]{0,128}:", r"[^\s/@]{1,256}(?=@)"),
             (r"(?<![\w-])--passw(?:or)?d +(?!-)", _WORD),
             (r"\b(?:mysql|mariadb)[\w-]{0,16} (?:[^|;&\n]{0,256}? )?-p", _WORD),

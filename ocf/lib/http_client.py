@@ -19,7 +19,9 @@ from urllib.parse import quote, urljoin
 if TYPE_CHECKING:
     from http.client import HTTPResponse
 
-_URL = re.compile(r"(https?)://(?:([^@/?#]*)@)?(\[[^\]]+\]|[^:/?#]*)(?::(\d{1,5}))?([/?][^#]*)?(?:#.*)?", re.IGNORECASE)
+_URL = re.compile(r"(https?)://(\[[^\]]+\]|[^:/?#@]*)(?::(\d{1,5}))?([/?][^#]*)?(?:#.*)?", re.IGNORECASE)
+_CREDENTIALS = re.compile(r"(?<=://)([^/?#]*|[^:/?#\[]*:(?!\d{1,5}[/?#])[^@]*)@")
+"""A password is not percent-encoded. It may contain `/`, `?` or `#`, unless its beginning then looks like a port."""
 _ADDRESS = re.compile(r"(?:(\[[0-9a-f:.]+\]|[\w.-]+):)?(\d{1,5})", re.IGNORECASE | re.ASCII)
 _PORT_MAX = 65_535
 _PORTS = {"http": 80, "https": 443}
@@ -61,19 +63,25 @@ class Url:
 
 def read_url(text: str) -> Url:
     """Parse an http or https URL. Raise PageError for anything else."""
-    found = _URL.fullmatch(text)
-    if found is None or not found[3] or int(found[4] or 0) > _PORT_MAX or any(each.isspace() for each in text):
+    user, plain = _split_credentials(text)
+    found = _URL.fullmatch(plain)
+    if found is None or not found[2] or int(found[3] or 0) > _PORT_MAX or any(each.isspace() for each in text):
         shown = "the value" if "@" in text else repr(text)  # It may contain a password.
         raise PageError(f"{shown} is not a URL: expected http://HOST[:PORT]/PATH")
     scheme = found[1].lower()
-    path = found[5] or "/"
-    port = int(found[4] or _PORTS[scheme])
-    return Url(scheme, found[3].strip("[]"), port, path if path.startswith("/") else f"/{path}", found[2] or "")
+    path = found[4] or "/"
+    port = int(found[3] or _PORTS[scheme])
+    return Url(scheme, found[2].strip("[]"), port, path if path.startswith("/") else f"/{path}", user)
 
 
 def without_credentials(text: str) -> str:
     """Remove the user name and password from a URL."""
-    return re.sub(r"(?<=://)[^/?#]*@", "", text, count=1)
+    return _split_credentials(text)[1]
+
+
+def _split_credentials(text: str) -> tuple[str, str]:
+    found = _CREDENTIALS.match(text, text.find("://") + len("://"))
+    return (found[1], text[: found.start()] + text[found.end() :]) if found else ("", text)
 
 
 def read_address(text: str) -> Url:
@@ -120,7 +128,7 @@ def fetch(text: str, limit_s: float, user: str = "", *, follows_redirects: bool 
             cookies.add_cookie_header(request)
             response, page = _get(url, dict(request.header_items()), deadline)
             cookies.extract_cookies(response, request)
-        if not follows_redirects or not (text := _redirect_target(text, response)):
+        if not follows_redirects or not (text := _redirect_target(without_credentials(text), response)):
             return page
     raise PageError(f"port {first.port} of {first.host}: more than {_REDIRECTS_MAX} redirects")
 
