@@ -34,7 +34,7 @@ class PendingActions(Struct, frozen=True):
     @property
     def text(self) -> str:
         """The progress message."""
-        return f"after {self.after_s:.0f} s: {', '.join(self.plans)}"
+        return f"still planned after {self.after_s:.0f} s: {', '.join(self.plans)}"
 
 
 class OperationFailed(Struct, frozen=True):
