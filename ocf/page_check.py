@@ -8,6 +8,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
+from ipc.text.encodings import decode_text, require_utf8
 from ocf.agent import Exit, fail
 from ocf.lib.http_client import PageError, fetch, read_url, without_credentials
 
@@ -61,13 +62,13 @@ def check_url(name: str, text: str) -> None:
 
 
 def read_check(path: Path, name: str, server: str) -> Check:
-    """Read the definition of an HTTP health check from a file. Raise AgentError on failure.
+    """Read the definition of an HTTP health check from a file. Raise AgentError or EncodingError on failure.
 
     `name` selects the check. If it is empty, the first check in the file is used. `server` is the base URL for a check
     that gives only a path.
     """
     try:
-        lines = path.read_text(encoding="utf-8").splitlines()
+        lines = decode_text(path.read_bytes(), str(path)).splitlines()
     except OSError as error:
         fail(Exit.NOT_INSTALLED, f"{path}: {error.strerror}")
     found: dict[str, str] | None = None
@@ -80,6 +81,7 @@ def read_check(path: Path, name: str, server: str) -> Check:
             break
         elif key in _KEYWORDS:
             found[key] = value.strip()
+            require_utf8(value, str(path), number)
         elif key and not key.startswith("#"):
             fail(
                 Exit.NOT_CONFIGURED,

@@ -230,7 +230,7 @@ def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
         "udpport": "694",
         **{each: _seconds(getattr(config, each)) for each in ("keepalive", "warntime", "deadtime", "initdead")},
     }
-    with open(NodeDirectories.from_environment().config / "ha.cf", encoding="utf-8", errors="replace") as file:
+    with open(NodeDirectories.from_environment().config / "ha.cf", encoding="utf-8-sig", errors="replace") as file:
         for line in lines_of(file.read()):
             directive, _, value = line.partition("#")[0].strip().partition(" ")
             if directive not in ("node", "stonith", "stonith_host"):  # these can repeat, and some contain secrets

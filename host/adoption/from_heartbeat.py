@@ -107,7 +107,7 @@ def inspect_cluster(directories: NodeDirectories) -> HeartbeatCluster:
     others = [node for node in read.config.nodes if node != here]
     return HeartbeatCluster(
         config=read.config,
-        is_led_by_pacemaker=_CRM.search(path.read_text(encoding="utf-8", errors="replace")) is not None,
+        is_led_by_pacemaker=_CRM.search(path.read_text("utf-8-sig", "replace")) is not None,
         plan=plan or _without_services(read.config),
         held=heartbeat_control.held(),
         # Heartbeat still reports a node as active for a while after it has migrated.

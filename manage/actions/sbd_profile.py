@@ -36,7 +36,7 @@ def initial_timeouts(root: Path = Path("/")) -> dict[str, int]:
 
 def _read(path: Path, profile: str) -> Iterator[tuple[str, int]]:
     try:
-        lines = path.read_text("utf-8", "replace").splitlines()
+        lines = path.read_text("utf-8-sig", "replace").splitlines()
     except FileNotFoundError:
         return
     except OSError as error:

@@ -7,9 +7,8 @@ from io import BytesIO
 from typing import BinaryIO, TextIO
 
 from ipc.files.limited_reading import read_limited
-from ipc.text.encodings import EncodingError, decode_text
+from ipc.text.encodings import INVALID_BYTE, decode_text, require_utf8
 
-_INVALID_BYTE = re.compile("[\udc80-\udcff]")
 _BEFORE_COMMENT = re.compile(r"""(?:"[^"]*"|'[^']*'|(?!^\s*#|\s#\s).)*""")
 """A comment fills its line, or follows a separate `#`. A word such as `#uname` does not begin one."""
 
@@ -17,12 +16,12 @@ _BEFORE_COMMENT = re.compile(r"""(?:"[^"]*"|'[^']*'|(?!^\s*#|\s#\s).)*""")
 def text_of(data: bytes, name: str) -> str:
     """Decode a UTF-8 file and normalise its line endings. Raises Failure, unless only comments are invalid."""
     text = decode_text(data, name).replace("\r\n", "\n").replace("\r", "\n")
-    if not _INVALID_BYTE.search(text):
+    if not INVALID_BYTE.search(text):
         return text
     for number, line in enumerate(text.split("\n"), 1):
-        if (code := _BEFORE_COMMENT.match(line)) and _INVALID_BYTE.search(code[0]):
-            raise EncodingError(name, number, "this line has an invalid byte", "iconv -f iso-8859-1 -t utf-8")
-    return _INVALID_BYTE.sub("\ufffd", text)  # Comments are stored in the CIB, which must be valid UTF-8.
+        if code := _BEFORE_COMMENT.match(line):
+            require_utf8(code[0], name, number)
+    return INVALID_BYTE.sub("\ufffd", text)  # Comments are stored in the CIB, which must be valid UTF-8.
 
 
 def piped(stream: TextIO, limit: int | None = None) -> bytes:

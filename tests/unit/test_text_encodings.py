@@ -2,6 +2,7 @@
 
 import io
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -15,6 +16,7 @@ from ipc.text.config_file_errors import render
 from ipc.tool_error import Failure
 from manage.common.text_files import text_of
 from manage.history.log_line_splitting import check_encoding
+from ocf.page_check import read_check
 
 PATH = Path("file")
 UTF_16 = ("utf-16", "utf-16-le", "utf-16-be")
@@ -26,10 +28,16 @@ def parsed(result, value):
     return value
 
 
+def web_check(data):
+    with patch.object(Path, "read_bytes", lambda _: data):
+        return read_check(PATH, "", "http://localhost")
+
+
 READERS = {
     "ha.cf": ("bcast eth0\nnode n1 n2\n", lambda data: parsed(got := parse_ha_cf(data, PATH, "n1"), got.config)),
     "authkeys": ("auth 1\n1 sha256 secret\n", lambda data: parsed(got := parse_authkeys(data, PATH), got.keys)),
     "haresources": ("n1 192.0.2.1 \\\n nginx\n", lambda data: parsed(got := parse_haresources(data, PATH), got.lines)),
+    "web check": ("test t\nurl /ok\nmatch html\nend\n", web_check),
     "crm script": ("node n1\n", lambda data: text_of(data, "file").split("\n")[1:]),
 }
 
