@@ -133,6 +133,8 @@ order flag-first Mandatory: flag service
 location licensed service rule -inf: not_defined licence
 """
 """The service would stop if its node lost the agent's transient attribute, or the administrator's."""
+LARGE = f"primitive filler ocf:pacekeeper:Dummy utilization {' '.join(f'u{each}=0' for each in range(700))} {MONITOR}\n"
+"""With this many elements, a DC of release 1.2 cannot delete the mark of a node that has restarted."""
 WRITER = """\
 while [ ! -e "$1/enough" ]; do
     psql -At postgresql://shop:secret@172.16.20.110/postgres -c 'insert into visits default values' >>"$1/inserts" 2>&1
@@ -171,7 +173,7 @@ def test_no_request_fails_with_postgresql_the_console_and_transient_attributes(e
         site.install(package=debian_package.of_release())
         site.form(engine=engine)
         site.everywhere("crm console enable; attrd_updater -n licence -U valid")
-        site.configure(SERVICE + ATTRIBUTE)
+        site.configure(SERVICE + ATTRIBUTE + LARGE)
         assert site.wait_running("one") == "node1"
         site.do("crm script run postgresql-ha node=node1 virtual-ip:ip=172.16.20.110")
         site.says("crm_attribute -l reboot -n master-db -G -N node2", "value=100\n")
