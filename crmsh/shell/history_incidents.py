@@ -17,6 +17,7 @@ from cib.values.scalars import ValueFormatError
 from crmd.incidents.records import Incident
 from crmsh.invocation.json_output import json_text
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.shell.history_sessions import history_of
 from ipc.text.formatting import align_columns
 from ipc.tool_error import Failure
@@ -71,7 +72,7 @@ class _IncidentQuery(Struct, frozen=True):
 
 def incidents(session: ShellSession, arguments: list[str]) -> None:
     """Print the incidents as text, JSON or CSV."""
-    asked = _run_query(session, arguments)
+    asked = _run_query(session, "incidents", arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in told.incidents if asked.is_all or not meant.isdisjoint(each.services)]
     if asked.form == "--json":
@@ -100,7 +101,7 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
 
 def availability(session: ShellSession, arguments: list[str]) -> None:
     """Print each service's number of outages, downtime and outage causes."""
-    asked = _run_query(session, arguments)
+    asked = _run_query(session, "availability", arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in account.availability(told, asked.services) if asked.is_all or each.service in meant]
     if asked.form == "--json":
@@ -133,26 +134,19 @@ def _causes(one: account.Availability) -> list[str]:
     return [f"{cause}{f', {times} times' if times > 1 else ''}" for cause, times in one.causes.items()]
 
 
-def _run_query(session: ShellSession, arguments: list[str]) -> _IncidentQuery:
+def _run_query(session: ShellSession, command: str, arguments: list[str]) -> _IncidentQuery:
+    given = parse_options(f"{command} [--since TIME] [--json] [--csv] [SERVICE…]", arguments)
+    if given.has("--csv") and session.json:
+        raise CommandError("--csv cannot be combined with 'crm --json': choose one format")
+    form = next((key for key, _ in reversed(given.given) if key != "--since"), "--json" if session.json else "")
     history, now = history_of(session), time.time()
-    source, form, names = history.source, "--json" if session.json else "", []
+    source, names = history.source, given.words
     since = history.since if history.since is not None else now - DEFAULT_PERIOD_S if source.live else 0
-    words = iter(arguments)
-    for word in words:
-        option, _, value = word.partition("=")
-        if option == "--since":
-            try:
-                since = parse_time(value or next(words, ""), int(now), process_zone())
-            except ValueFormatError as error:
-                raise CommandError(f"--since: {error}") from None
-        elif word == "--csv" and session.json:
-            raise CommandError("--csv cannot be combined with 'crm --json': choose one format")
-        elif word in ("--json", "--csv"):
-            form = word
-        elif word.startswith("-"):
-            raise CommandError(f"unknown option '{word}': expected --since, --json or --csv")
-        else:
-            names.append(word)
+    if given.has("--since"):
+        try:
+            since = parse_time(given.get("--since"), int(now), process_zone())
+        except ValueFormatError as error:
+            raise CommandError(f"--since: {error}") from None
     nodes: list[str] = []
     with suppress(Failure, CibError):
         nodes = known_nodes(session.backend) if source.live and session.backend.live else []

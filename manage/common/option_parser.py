@@ -70,18 +70,21 @@ class Parsed:
         return len(self.all(key))
 
 
-def parse(options: tuple[Option, ...], arguments: list[str]) -> Parsed:
-    """Read a command line. Raises UsageError."""
+def parse(options: tuple[Option, ...], arguments: list[str], *, exact: bool = False) -> Parsed:
+    """Read a command line. Raises UsageError.
+
+    With `exact`, a word that starts with `-` must be one whole option, so `-LS`, `-d5s`, `-` and `--` are errors.
+    """
     by_name = {name: option for option in options for name in option.names}
     parsed = Parsed()
     at = 0
     while at < len(arguments):
         word = arguments[at]
         at += 1
-        if word == "--":
+        if word == "--" and not exact:
             parsed.words += arguments[at:]
             break
-        if word.startswith("--"):
+        if word.startswith("-" if exact else "--"):
             at = _long(word, by_name, arguments, at, parsed)
         elif word.startswith("-") and len(word) > 1:
             at = _short(word, by_name, arguments, at, parsed)

@@ -8,6 +8,7 @@ from msgspec import Struct
 
 from cib.configuration import remote_nodes
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from ipc.system.node_name import local_node_name
 from lrmd.messages import AgentName, Operation
 from manage.actions.resource_test import ResourceTester, ResourceTestStep, primitives_to_test
@@ -129,9 +130,10 @@ def _is_unmanaged(data: bytes, name: str) -> bool:
 
 def try_resources(session: ShellSession, arguments: list[str]) -> None:
     """Start, monitor and stop inactive resources on one node at a time, bypassing the cluster."""
-    primitives, named = _test_arguments(session, [word for word in arguments if word not in ("--all", "--promote")])
+    given = parse_options("rsctest [--all] [--promote] RSC… [NODE…]", arguments)
+    primitives, named = _test_arguments(session, given.words)
     members = session.copy.member_names()
-    nodes = list(dict.fromkeys([*named, *(members if "--all" in arguments else ())]))
+    nodes = list(dict.fromkeys([*named, *(members if given.has("--all") else ())]))
     if not nodes:
         nodes = [local_node_name()]
         if len(members) > 1:
@@ -141,7 +143,7 @@ def try_resources(session: ShellSession, arguments: list[str]) -> None:
         verdict = "right" if step.passed else f"exit code {step.rc}: {step.output}"
         session.report(ResourceTest([step]), f"{step.node}: {step.resource} {step.action}: {verdict}", append=True)
 
-    tester = ResourceTester(session.backend, primitives, print_step, promote="--promote" in arguments)
+    tester = ResourceTester(session.backend, primitives, print_step, promote=given.has("--promote"))
     try:
         passed = tester.run(nodes, session.info)
     finally:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt
 from ipc.text.formatting import align_columns
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
@@ -12,14 +13,14 @@ from manage.drill.failover_forecast import Fate
 from manage.drill.fencing_reset import plan_reset, require_safe, reset_node
 
 _HEAD = ("device", "tested from", "target", "result", "time")
-_RESET = "--reset"
 
 
 def fence_test(session: ShellSession, arguments: list[str]) -> None:
     """Query all fence devices from all members. With `--reset NODE`, also reboot that node if it is safe."""
-    if arguments and (len(arguments) != 2 or arguments[0] != _RESET):
-        raise CommandError(f"expected no arguments, or {_RESET} NODE with the full node name")
-    target = known_node(session.backend, arguments[1]) if arguments else ""
+    nodes = parse_options("fence-test [--reset NODE]", arguments).all("--reset")
+    if len(nodes) > 1:
+        raise CommandError("fence-test: --reset may be given only once")
+    target = known_node(session.backend, nodes[0]) if nodes else ""
     found = check_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
     session.report(found, "\n".join(table(found)))
     for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *found.unverified):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import require_live_cib, with_confirmation_flags
 from crmsh.levels.framework.dispatch import check_skill_level
 from host.health.sbd_findings import ADVISORY, sbd_subset, watchdog_subset
@@ -28,9 +29,7 @@ _UNRELIABLE = (sbd_checks.UNWATCHED, sbd_checks.MSGWAIT)
 @with_confirmation_flags
 def health(session: ShellSession, arguments: list[str]) -> None:
     """Check SBD or watchdog fencing. With --fix, first correct the timeouts."""
-    if unknown := [word for word in arguments if word not in ("--fix", "-f")]:
-        raise CommandError(f"health sbd: unknown argument '{unknown[0]}': expected --fix")
-    if arguments:
+    if parse_options("health sbd [-f|--fix]", arguments).has("--fix"):
         require_live_cib(session)
         check_skill_level(session, "sbd", "configure")
         if session.dry_run:

@@ -15,36 +15,39 @@ import msgspec
 from crmd.client import names_server
 from crmd.incidents.records import Step
 from crmd.running_drill_record import KINDS, Kind
-from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, YES, CommandError, ShellSession
-from crmsh.levels.framework.confirmations import FORCE, can_prompt, require_live_cib
+from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
+from crmsh.levels.framework.confirmations import can_prompt, require_live_cib
 from host.health.failover.planned import current_failover
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
+from manage.common.option_parser import Parsed
 from manage.common.suggested_fix import advise
 from manage.drill.live import admission, report, runner
 from manage.drill.live.report import Plan
 
-_USAGE = "drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]… [--json] [-y] [-F] [--dry-run]"
+_USAGE = (
+    "drill [--move NODE] [--stop NODE] [--reset NODE] [--ask COMMAND]… [--json] [-y|--yes] [-F|--force] [--dry-run]"
+)
 COMMANDS_MAX = 32
-
-
-class _DrillOptions(msgspec.Struct):
-    kind: Kind
-    node: str
-    commands: list[str]
-    flags: list[str]
 
 
 def drill(session: ShellSession, arguments: list[str]) -> None:
     """Check the preconditions, ask for confirmation, run the live drill and print its report."""
-    asked = _parse_arguments(arguments)
+    given = parse_options(_USAGE, arguments)
+    steps = [(kind, name) for kind in KINDS for name in given.all(f"--{kind}")]
+    if len(steps) != 1:
+        raise CommandError("drill: expected exactly one of --move NODE, --stop NODE and --reset NODE")
+    if given.count("--ask") > COMMANDS_MAX:
+        raise CommandError(f"drill: --ask is given {given.count('--ask')} times, expected {COMMANDS_MAX} at most")
+    kind, name = steps[0]
     require_live_cib(session)
     if not is_root_on_node():
         raise CommandError("a live drill must be run as root on a cluster node", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
-    node = admission.configured_node(session.backend.parsed(), asked.node)
-    plan = _prepared(session, asked, node)
-    is_tried = session.dry_run or any(word in DRY_RUN_OPTIONS for word in asked.flags)
+    node = admission.configured_node(session.backend.parsed(), name)
+    plan = _prepared(session, given, kind, node)
+    is_tried = session.dry_run or given.has("--dry-run")
     (session.out_stream if is_tried else session.err_stream).write("\n".join(report.announcement(plan)) + "\n")
     for sentence in plan.readiness.remarks:
         session.warning(sentence)
@@ -52,11 +55,11 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         session.report(plan)
         session.info("all preconditions for the drill are met; nothing was done")
         return
-    if not (session.agree or session.force or any(word in (*YES, *FORCE) for word in asked.flags)):
+    if not (session.agree or session.force or given.has("--yes") or given.has("--force")):
         if not _is_confirmed(session, node):
             raise CommandError(f"nothing was done: type the full name of {node} at the prompt, or use -y")
-        plan = admission.require_same_prediction(plan, _prepared(session, asked, node))
-    _run_drill(session, plan, as_json="--json" in asked.flags)
+        plan = admission.require_same_prediction(plan, _prepared(session, given, kind, node))
+    _run_drill(session, plan, as_json=given.has("--json"))
 
 
 def is_root_on_node() -> bool:
@@ -64,42 +67,17 @@ def is_root_on_node() -> bool:
     return not names_server() and os.access(NodeDirectories.from_environment().state, os.W_OK)
 
 
-def _parse_arguments(arguments: list[str]) -> _DrillOptions:
-    steps: list[tuple[Kind, str]] = []
-    commands, flags, words = [], [], iter(arguments)
-    for word in words:
-        option, has_value, value = word.partition("=")
-        kind = next((each for each in KINDS if option == f"--{each}"), None)
-        if kind is not None or option == "--ask":
-            value = value if has_value else next(words, "")
-            if not value.strip() or value.startswith("-"):
-                raise CommandError(f"drill: {option} needs {'a node' if kind else 'a command'}: {_USAGE}")
-            if kind is not None:
-                steps.append((kind, value))
-            else:
-                commands.append(value)
-        elif word in ("--json", *YES, *FORCE, *DRY_RUN_OPTIONS):
-            flags.append(word)
-        else:
-            raise CommandError(f"drill: unknown argument '{word}': {_USAGE}")
-    if len(steps) != 1:
-        raise CommandError(f"drill: expected one of --move, --stop and --reset, with one node: {_USAGE}")
-    if len(commands) > COMMANDS_MAX:
-        raise CommandError(f"drill: --ask is given {len(commands)} times, expected {COMMANDS_MAX} at most")
-    return _DrillOptions(*steps[0], commands, flags)
-
-
-def _prepared(session: ShellSession, asked: _DrillOptions, node: str) -> Plan:
+def _prepared(session: ShellSession, given: Parsed, kind: Kind, node: str) -> Plan:
     failover = current_failover(session.backend)
-    plan = runner.prepare(session.backend, asked.kind, node, asked.commands, _user(), session.info, failover)
-    given = (*(word for command in asked.commands for word in ("--ask", command)), *asked.flags)
+    plan = runner.prepare(session.backend, kind, node, given.all("--ask"), _user(), session.info, failover)
     how_to_force = advise(
         "Check the data yourself, then force the drill",
         "crm cluster drill",
-        *(f"--{asked.kind}", node, *given, "--force"),
+        *(word for option in given.given for word in option if word),
+        "--force",
         risk="Promoting an instance that is not in sync loses data.",
     )
-    admission.require_ready(plan, how_to_force, force=session.force or any(word in FORCE for word in asked.flags))
+    admission.require_ready(plan, how_to_force, force=session.force or given.has("--force"))
     return plan
 
 

@@ -13,15 +13,16 @@ from crmsh.invocation.cib_selection import live_backend
 from crmsh.invocation.json_output import json_text
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from host.health.random_drill_request import build_request
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.common.option_parser import Parsed
 from manage.drill import random_drill_output
 from manage.drill.forecast_inputs import Evidence, gather
 from manage.drill.random_drill import SEEDS, Tally, run_simulator
 from manage.drill.random_messages import Event, Played
 
-OPTIONS = ("--random", "--seed")
 HOURS_MAX = 10_000
 
 
@@ -34,7 +35,8 @@ class RandomDrill(Tally):
 
 def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     """Simulate random failures and report the problems found. After Ctrl-C, report those found so far."""
-    hours, seed = _parse_arguments(arguments)
+    given = parse_options("drill [--random HOURS] [--seed NUMBER] [--json]", arguments)
+    hours, seed = _hours_and_seed(given)
     request = build_request(session.backend.parsed(), _history(session), hours, seed)
     tally, last, is_whole = RandomDrill(seed), None, False
     is_watched = session.err_stream.isatty() and hours > 0
@@ -51,7 +53,7 @@ def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
             _show(session, "")
     if last is not None:
         tally.chains = last.chains
-    text = json_text(tally) if "--json" in arguments else "\n".join(random_drill_output.report(tally, last))
+    text = json_text(tally) if given.has("--json") else "\n".join(random_drill_output.report(tally, last))
     session.report(tally, text)
     if tally.found:
         raise CommandError(f"the drill found {len(tally.found)} problem{'s' * (len(tally.found) > 1)}")
@@ -66,25 +68,19 @@ def _show(session: ShellSession, text: str) -> None:
     session.err_stream.flush()
 
 
-def _parse_arguments(arguments: list[str]) -> tuple[float, int]:
+def _hours_and_seed(given: Parsed) -> tuple[float, int]:
     """Return the number of hours to simulate and the first random seed. 0 hours means replaying only that seed."""
-    given: dict[str, str] = {}
-    words = iter(word for word in arguments if word != "--json")
-    for word in words:
-        option, has_value, value = word.partition("=")
-        if option not in OPTIONS or option in given:
-            text = f"drill: unexpected or repeated argument '{word}': expected --random HOURS, --seed NUMBER or --json"
-            raise CommandError(text)
-        given[option] = value if has_value else next(words, "")
+    if given.count("--random") > 1 or given.count("--seed") > 1:
+        raise CommandError("drill: --random and --seed may each be given only once")
     hours, seed = given.get("--random"), given.get("--seed")
-    if hours is not None and not (re.fullmatch(r"[0-9]*\.?[0-9]+", hours) and 0 < float(hours) <= HOURS_MAX):
+    if hours and not (re.fullmatch(r"[0-9]*\.?[0-9]+", hours) and 0 < float(hours) <= HOURS_MAX):
         expected = f"a number of simulated hours, such as 24 or 0.5, up to {HOURS_MAX}"
         raise CommandError(f"drill: --random '{hours}': expected {expected}")
-    if seed is not None and not re.fullmatch(r"[0-9]{1,18}", seed):
+    if seed and not re.fullmatch(r"[0-9]{1,18}", seed):
         raise CommandError(
             f"drill: --seed '{seed}': expected an integer, as printed with a finding of an earlier random drill"
         )
-    return float(hours or 0), int(seed) if seed is not None else secrets.randbelow(SEEDS)
+    return float(hours or 0), int(seed) if seed else secrets.randbelow(SEEDS)
 
 
 def _history(session: ShellSession) -> Evidence:

@@ -10,6 +10,7 @@ from msgspec import Struct
 from crmsh.invocation.json_output import json_text
 from crmsh.levels.fencing import sbd_health
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from host.health.runner import examine
 from ipc.lazy_import import on_demand
 from manage.status.display_words import finding_lines
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
 else:
     knet_health = on_demand("crmsh.levels.stack.knet_health")
 
-_QUIET = ("--quiet", "-q")
 _TUNING = ("fencing.sbd-slow",)
 """Advice about a setup that works. Printing it with --quiet would make cron send mail about a healthy cluster."""
 
@@ -52,15 +52,14 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     if arguments[:1] in (["knet"], ["sles16"]):
         knet_health.health(session, arguments)
         return
-    if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
-        raise CommandError(f"health: unknown argument '{unknown[0]}': expected --quiet or --json")
+    given = parse_options("health [-q|--quiet] [--json]", arguments)
     seen, found = examine(session.backend)
     checks = check_results(found)
-    if any(word in _QUIET for word in arguments):
+    if given.has("--quiet"):
         found = [each for each in found if each.is_notable and each.code not in _TUNING]
     document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover, seen.replication)
     found = merge_equal(found)
     lines = finding_lines(found, int(time.time()))
-    session.report(document, json_text(document) if "--json" in arguments else lines)
+    session.report(document, json_text(document) if given.has("--json") else lines)
     if verdict := failure_summary(found):
         raise CommandError(verdict)

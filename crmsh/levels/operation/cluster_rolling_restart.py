@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from cib.configuration import voters
 from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.operation.cluster_drill_live import is_root_on_node
 from host.joining.machine_setup import reject_on_remote_node
@@ -20,71 +21,69 @@ from manage.actions.rolling_restart_record import COMMAND
 from manage.cib_backend import own_name
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
-from manage.common.option_parser import REQUIRED, Option, Parsed, parse
+from manage.common.option_parser import Parsed
 from manage.status.service_status import read_status_with_services
 
 _FOLLOW_S = 0.3
 _UPDATE_BYTES_MAX = 64 << 10
-_ACTIONS = {"status": (), "follow": (), "abort": (), "resume": ("update", "timeout", "detach")}
+_ACTIONS = {"--status": (), "--follow": (), "--abort": (), "--resume": ("--update", "--timeout", "--detach")}
 """The options that act on an existing run, and the further options that each accepts."""
-_OPTIONS = (
-    *(Option(name, (f"--{name}",)) for name in (*_ACTIONS, "reboot", "no-downtime", "detach")),
-    *(Option(name, (f"--{name}",), value=REQUIRED) for name in ("update", "timeout")),
-    Option("dry-run", DRY_RUN_OPTIONS),
+_USAGE = (
+    "rolling-restart [--reboot] [--no-downtime] [--update COMMAND] [--timeout TIME] [--detach] [--dry-run] [-y] "
+    "[--status] [--follow] [--resume] [--abort] [NODE…]"
 )
 
 
 @with_confirmation_flags
 def rolling_restart(session: ShellSession, arguments: list[str]) -> None:
     """Start a rolling restart or reboot, or act on the current one."""
-    options = parse(_OPTIONS, arguments)
+    options = parse_options(_USAGE, arguments)
     action = _action(options, is_dry_session=session.dry_run)
     _check_values(options)
     require_live_cib(session)
-    if action != "status":
+    if action != "--status":
         reject_on_remote_node("rolling-restart")
         if not is_root_on_node():
             text = "a rolling restart must be run as root on a cluster node"
             raise CommandError(text, rc=exit_codes.INSUFFICIENT_PRIVILEGES)
-    {"": _start, "status": _status, "follow": _attach, "abort": _abort, "resume": _resume}[action](session, options)
+    run = {"": _start, "--status": _status, "--follow": _attach, "--abort": _abort, "--resume": _resume}[action]
+    run(session, options)
 
 
 def _action(options: Parsed, *, is_dry_session: bool) -> str:
     action = next((key for key, _ in options.given if key in _ACTIONS), "")
     if action:
-        others = [f"--{key}" for key, _ in options.given if key not in (action, *_ACTIONS[action])] + options.words
-        others += DRY_RUN_OPTIONS if is_dry_session and action in ("resume", "abort") else ()
+        others = [key for key, _ in options.given if key not in (action, *_ACTIONS[action])] + options.words
+        others += DRY_RUN_OPTIONS if is_dry_session and action in ("--resume", "--abort") else ()
         if others:
-            raise CommandError(f"rolling-restart: --{action} cannot be combined with '{others[0]}'")
+            raise CommandError(f"rolling-restart: {action} cannot be combined with '{others[0]}'")
     return action
 
 
 def _check_values(options: Parsed) -> None:
-    if options.has("no-downtime") and options.has("reboot"):
+    if options.has("--no-downtime") and options.has("--reboot"):
         raise CommandError("rolling-restart: --no-downtime cannot be combined with --reboot, which stops all resources")
-    if options.count("update") > 1:
+    if options.count("--update") > 1:
         raise CommandError("rolling-restart: --update is given twice. Join the commands with &&")
-    update = options.get("update")
-    if options.has("update") and (not update.strip() or update.startswith("-")):
-        raise CommandError(f"rolling-restart: --update needs a shell command, not '{update}'")
+    update = options.get("--update")
     if len(update) > _UPDATE_BYTES_MAX:
         raise CommandError("rolling-restart: the command of --update exceeds 64 KiB. Put it in a script on each node")
     if invalid := [each for each in update if not each.isprintable() and each not in "\n\t"]:
         text = f"the command of --update contains {invalid[0]!a}, expected UTF-8 text with Unix line endings"
         raise CommandError(f"rolling-restart: {text}")
-    if options.has("timeout") and seconds(options.get("timeout"), "--timeout") < 1:
-        raise CommandError(f"rolling-restart: --timeout is '{options.get('timeout')}', expected at least 1s")
+    if options.has("--timeout") and seconds(options.get("--timeout"), "--timeout") < 1:
+        raise CommandError(f"rolling-restart: --timeout is '{options.get('--timeout')}', expected at least 1s")
 
 
 def _apply_options(run: Run, options: Parsed) -> None:
-    run.update = options.get("update", run.update)
-    run.timeout_s = round(seconds(options.get("timeout", str(run.timeout_s)), "--timeout"))
+    run.update = options.get("--update", run.update)
+    run.timeout_s = round(seconds(options.get("--timeout", str(run.timeout_s)), "--timeout"))
 
 
 def _start(session: ShellSession, options: Parsed) -> None:
     names, coordinator = _nodes(session, options.words), own_name(session.backend)
-    run = Run(key=secrets.token_hex(4), coordinator=coordinator, pending=names, reboot=options.has("reboot"))
-    run.no_downtime = options.has("no-downtime")
+    run = Run(key=secrets.token_hex(4), coordinator=coordinator, pending=names, reboot=options.has("--reboot"))
+    run.no_downtime = options.has("--no-downtime")
     _apply_options(run, options)
     plan, warnings = control.plan(session.backend, run, session.info, force=session.force)
     for line in _plan_lines(run, plan):  # One line at a time, so that no pager holds up the run.
@@ -92,7 +91,7 @@ def _start(session: ShellSession, options: Parsed) -> None:
     session.out_stream.flush()
     for text in warnings:
         session.warning(text)
-    if session.dry_run or options.has("dry-run"):
+    if session.dry_run or options.has("--dry-run"):
         session.report(Progress("planned", coordinator, pending=tuple(run.pending), plan=plan))
         session.info(f"all preconditions are met{', but see the warnings' if warnings else ''}; nothing was done")
         return
@@ -100,7 +99,7 @@ def _start(session: ShellSession, options: Parsed) -> None:
     if not session.confirm(f"Start the rolling {run.verb}?"):
         raise CommandError("nothing was done: confirm at the prompt, or use -y")
     control.start(session.backend, run)
-    _follow(session, run.key, 0, detach=options.has("detach"))
+    _follow(session, run.key, 0, detach=options.has("--detach"))
 
 
 def _nodes(session: ShellSession, names: Sequence[str]) -> list[str]:
@@ -137,7 +136,7 @@ def _resume(session: ShellSession, options: Parsed) -> None:
     shown = len(run.events)
     _apply_options(run, options)
     control.resume(session.backend, run, session.info, force=session.force)
-    _follow(session, run.key, shown, detach=options.has("detach"))
+    _follow(session, run.key, shown, detach=options.has("--detach"))
 
 
 def _abort(session: ShellSession, _: Parsed) -> None:

@@ -9,6 +9,7 @@ from msgspec import Struct
 from cib.configuration import voters
 from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, with_confirmation_flags
 from host.health.service_files.comparison import ResourceFiles, files_in_use, inspect_files
 from host.health.service_files.copying import CopyPlan, copy_files, plan_copy
@@ -83,9 +84,7 @@ class CopiedFiles(Struct, frozen=True):
 
 def list_files(session: ShellSession, arguments: list[str]) -> None:
     """List the files and other items of a resource that are compared between nodes."""
-    name, nodes, source = _parse(arguments)
-    if nodes:
-        raise CommandError(f"files: unexpected argument '{nodes[0]}': expected --from NODE", rc=exit_codes.USAGE)
+    name, _, source = _parse("files [--from NODE] RSC", arguments)
     files = _inspect(session, name, [], source)
     shown = {item: each for item, each in files.items.items() if each.states or each.not_checked}
     shown = dict(sorted(shown.items(), key=lambda pair: (pair[0].kind != "content", pair[0].kind, pair[0].name)))
@@ -106,7 +105,7 @@ def _compared(item: Item, examined: Examined) -> str:
 
 def diff_files(session: ShellSession, arguments: list[str]) -> None:
     """Show how a resource's files on other nodes differ from those on the active node."""
-    name, nodes, source = _parse(arguments)
+    name, nodes, source = _parse("diff-files [--from NODE] RSC [NODE…]", arguments)
     files = _inspect(session, name, nodes or None, source)
     lines = []
     for node, found in files.differences.items():
@@ -131,7 +130,7 @@ def _choose_source(name: str) -> str:
 @with_confirmation_flags
 def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
     """Copy a resource's differing files from the active node, after a preview."""
-    name, nodes, source = _parse(arguments)
+    name, nodes, source = _parse("copy-files [--from NODE] RSC [NODE…]", arguments)
     files = _inspect(session, name, nodes or None, source)
     if files.source not in voters(session.backend.parsed()):
         text = f"files are not copied from the remote or guest node {files.source}. Select a member with --from NODE"
@@ -195,19 +194,10 @@ def _copy(session: ShellSession, name: str, node: str, changes: Sequence[Differe
         session.error(error.text)
 
 
-def _parse(arguments: list[str]) -> tuple[str, list[str], str]:
+def _parse(usage: str, arguments: list[str]) -> tuple[str, list[str], str]:
     """Return the resource, the nodes, and the value of --from."""
-    names, source, words = [], "", iter(arguments)
-    for word in words:
-        option, has_value, value = word.partition("=")
-        if option == "--from" and (source := value if has_value else next(words, "")):
-            continue
-        if word.startswith("-"):
-            raise CommandError(f"unexpected option '{word}': expected --from NODE", rc=exit_codes.USAGE)
-        names.append(word)
-    if not names:
-        raise CommandError("expected the name of a resource", rc=exit_codes.USAGE)
-    return names[0], names[1:], source
+    given = parse_options(usage, arguments)
+    return given.words[0], given.words[1:], given.get("--from")
 
 
 def _inspect(session: ShellSession, name: str, nodes: Sequence[str] | None, source: str) -> ResourceFiles:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from crmsh.levels.framework.autocommit import edit_and_report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.command_progress import print_progress
 from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from ipc.lazy_import import on_demand
@@ -80,12 +81,12 @@ def _warn_if_unmanaged(session: ShellSession, names: list[str], verb: str) -> No
 
 def stop(session: ShellSession, arguments: list[str]) -> None:
     """Set the target role of resources to Stopped."""
-    words = [word for word in arguments if word not in ("--safe", "--allow-moves")]
-    is_safe, allow_moves = "--safe" in arguments, "--allow-moves" in arguments
-    if not words or (allow_moves and not is_safe):
+    given = parse_options("stop [--safe] [--allow-moves] RSC…", arguments)
+    is_safe, allow_moves = given.has("--safe"), given.has("--allow-moves")
+    if allow_moves and not is_safe:
         raise CommandError("usage: stop [--safe [--allow-moves]] RSC…")
     check = partial(safe_stop.reject_side_effects, session.backend, allow_moves=allow_moves) if is_safe else None
-    names = _set_meta(session, words, "target-role", "Stopped", check)
+    names = _set_meta(session, given.words, "target-role", "Stopped", check)
     session.goals = [Goal(Wanted.STOPPED, name) for name in names]
     _warn_if_unmanaged(session, names, "stop")
 

@@ -6,12 +6,12 @@ import re
 from collections.abc import Sequence
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from crmsh.levels.setup.setup_options import COMMON, applied, converted, reject_empty_values
+from crmsh.levels.setup.setup_options import COMMON, applied, converted, parse_setup_options
 from heartbeat.ip_addresses import canonical_address, is_ipv6, is_loopback, parsed
 from host.joining.host_facts import addresses_of
 from host.setup import geo
 from manage.actions.ssh_logins import parse_login
-from manage.common.option_parser import REQUIRED, Option, Parsed, named_values, parse
+from manage.common.option_parser import REQUIRED, Option, Parsed, named_values
 
 _CLUSTERS = Option("clusters", ("-s", "--clusters"), value=REQUIRED)
 _SOURCE = Option("source", ("-c", "--cluster-node"), value=REQUIRED)
@@ -49,9 +49,7 @@ def init_arbitrator(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _parse(command: str, arguments: list[str], required: Sequence[Option], optional: Sequence[Option] = ()) -> Parsed:
-    known = (*COMMON, *required, *optional)
-    options = parse(known, arguments)
-    reject_empty_values(command, known, options)
+    options = parse_setup_options(command, (*COMMON, *required, *optional), arguments)
     if options.words:
         raise CommandError(f"{command}: unexpected argument '{options.words[0]}': put quotes around a list")
     for option in required:

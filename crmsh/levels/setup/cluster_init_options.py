@@ -16,7 +16,7 @@ from crmsh.levels.setup.setup_options import (
     INTERFACE,
     NODE_NAME,
     converted,
-    reject_empty_values,
+    parse_setup_options,
     reject_options,
 )
 from crmsh.levels.setup.unattended_setup import IF_NEEDED
@@ -30,7 +30,7 @@ from host.joining.host_facts import interfaces
 from host.joining.interface_matching import networks
 from host.setup import firewall, ssh_access
 from manage.actions.ssh_logins import SshLogins
-from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, parse
+from manage.common.option_parser import REQUIRED, Option, Parsed
 
 _DEADTIME_S_MAX = 600
 Step = Callable[[ShellSession, Parsed, SshLogins], object]
@@ -146,11 +146,7 @@ class InitOptions(Struct, frozen=True):
 
 def parse_arguments(arguments: list[str]) -> Parsed:
     """Parse the command line. Raises CommandError."""
-    try:
-        options = parse(OPTIONS, arguments)
-    except UsageError as error:
-        raise CommandError(f"init: {error.text}", ("  see 'crm help cluster init'",)) from None
-    reject_empty_values("init", OPTIONS, options)
+    options = parse_setup_options("init", OPTIONS, arguments)
     if options.words:
         _check_stage(options)
     return options

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import require_live_cib
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.setup.setup_options import (
@@ -15,7 +16,7 @@ from crmsh.levels.setup.setup_options import (
     applied,
     converted,
     name_for_setup,
-    reject_empty_values,
+    parse_setup_options,
     reject_options,
 )
 from crmsh.levels.setup.unattended_setup import IF_NEEDED, JoinCommand, read_secret_line
@@ -28,12 +29,10 @@ from host.setup import firewall, invitations, ssh_access
 from host.setup.join import JoinOptions, join_cluster
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.ssh_logins import SshLogins, parse_login
-from manage.common.option_parser import REQUIRED, Option, Parsed, parse
+from manage.common.option_parser import REQUIRED, Option, Parsed
 
 VALID = "--valid"
 _WITHDRAW = "--withdraw"
-_KINDS: dict[str, Kind] = {"--remote": "remote", "--guest": "guest"}
-_USAGE = "usage: add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]"
 _CLUSTER_NODE = Option("cluster_node", ("-c", "--cluster-node"), value=REQUIRED)
 _JOIN_OPTIONS = (
     NODE_NAME,
@@ -49,35 +48,18 @@ _JOIN_COMMAND = re.compile(r"(?:pacekeeper +)?crm +cluster +join +'?([^' ]+)'? +
 
 def add(session: ShellSession, arguments: list[str]) -> None:
     """Invite a machine to join the cluster, or withdraw the unused invitations."""
-    names: list[str] = []
-    kind: Kind = "member"
-    minutes, words = VALID_MIN, iter(arguments)
-    for word in words:
-        option, equals, value = word.partition("=")
-        if word == _WITHDRAW:
-            reject_stray(session, arguments, (_WITHDRAW,))
-            count = withdraw(NodeDirectories.from_environment())
-            session.info(f"withdrew {count or 'no'} invitation{'' if count == 1 else 's'} issued by this node")
-            return
-        if option == VALID:
-            minutes = parse_minutes(value if equals else next(words, ""))
-        elif word in _KINDS:
-            kind = "guest" if kind == "guest" else _KINDS[word]
-        elif word.startswith("-") or names:
-            raise CommandError(f"add: unexpected argument '{word}': {_USAGE}")
-        else:
-            names.append(_name(word))
-    if kind != "member" and not names:
+    if _WITHDRAW in arguments:
+        reject_stray(session, arguments, (_WITHDRAW,))
+        count = withdraw(NodeDirectories.from_environment())
+        session.info(f"withdrew {count or 'no'} invitation{'' if count == 1 else 's'} issued by this node")
+        return
+    given = parse_options("add [--remote] [--guest] [--valid MINUTES] [--withdraw] [NODE]", arguments)
+    minutes = parse_minutes(given.get(VALID, str(VALID_MIN)))
+    kind: Kind = "guest" if given.has("--guest") else "remote" if given.has("--remote") else "member"
+    name = converted("add:", given.words[0], node_name) if given.words else ""
+    if kind != "member" and not name:
         raise CommandError(f"add: --{kind} requires a node name, as in 'add --{kind} db7'")
-    name = "".join(names)
     print_invitation(session, invitations.prepare(session, name, kind), minutes, name, kind)
-
-
-def _name(word: str) -> str:
-    try:
-        return node_name(word)
-    except BadValue as error:
-        raise CommandError(f"add: '{word}': expected {error.expected}") from None
 
 
 def parse_minutes(word: str) -> int:
@@ -102,9 +84,7 @@ def print_invitation(session: ShellSession, address: str, minutes: int, name: st
 def join(session: ShellSession, arguments: list[str]) -> None:
     """Add this machine to an existing cluster, using a join token printed by `crm cluster add`."""
     require_live_cib(session)
-    known = (*COMMON, _CLUSTER_NODE, *_JOIN_OPTIONS)
-    options = parse(known, arguments)
-    reject_empty_values("join", known, options)
+    options = parse_setup_options("join", (*COMMON, _CLUSTER_NODE, *_JOIN_OPTIONS), arguments)
     stage = _take_stage(options)
     with applied(session, options) as logins:
         if stage == "firewalld":

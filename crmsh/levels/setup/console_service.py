@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from ipaddress import ip_address
 from pathlib import Path
@@ -13,6 +13,7 @@ import msgspec
 
 from crmd.remote_access.users import RemoteUsers, read_users
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.setup.remote_administration import print_copy_results
 from host.access import remote_users, web_console
 from host.access.remote_users import TOKEN_ID_LENGTH, TOKEN_PREFIX, note_missing_acl, users_text
@@ -20,16 +21,9 @@ from host.access.web_console import RunningConsole
 from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes
 from pengine.local_timezone import process_zone
 
-_USAGE = "console enable [PORT] [--all] [--behind ADDRESS [--at /PATH]]"
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
-
-
-_CERTIFICATE_USAGE = "console certificate FILE | --remove"
-
-
 DAYS = 90
 DAYS_MAX = 3650
-_TOKEN_USAGE = "console token [USER [--days N] [--look]] | --revoke ID"
 
 
 class ConsoleAddresses(msgspec.Struct, frozen=True):
@@ -59,15 +53,15 @@ class ApiTokens(msgspec.Struct, frozen=True):
 
 def token(session: ShellSession, arguments: list[str]) -> None:
     """List, create or revoke API tokens."""
-    names, options = _names_and_options(arguments, ("--look",), ("--days", "--revoke"), _TOKEN_USAGE)
-    if "--revoke" in options and len(arguments) <= 2:
-        remote_users.revoke_token(session, options["--revoke"])
+    given = parse_options("console token [--days N] [--look] [--revoke ID] [USER]", arguments)
+    if given.has("--revoke") and len(arguments) <= 2:
+        remote_users.revoke_token(session, given.get("--revoke"))
     elif not arguments:
         _show(session, read_users(users_text()))
-    elif len(names) == 1 and "--revoke" not in options:
-        _create_token(session, names[0], _days(options.get("--days", str(DAYS))), looks_only="--look" in options)
+    elif given.words and not given.has("--revoke"):
+        _create_token(session, given.words[0], _days(given.get("--days", str(DAYS))), looks_only=given.has("--look"))
     else:
-        raise CommandError(f"usage: {_TOKEN_USAGE}")
+        raise CommandError("usage: console token [USER [--days N] [--look]] | --revoke ID")
 
 
 def _create_token(session: ShellSession, user: str, days: int, *, looks_only: bool) -> None:
@@ -106,24 +100,23 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
     """Validate and install a TLS certificate for the web console, or revert to the automatically generated
     certificate.
     """
-    names, options = _names_and_options(arguments, ("--remove",), (), _CERTIFICATE_USAGE)
-    if len(names) + len(options) != 1:
-        raise CommandError(f"usage: {_CERTIFICATE_USAGE}")
-    if options:
+    given = parse_options("console certificate [--remove] [FILE]", arguments)
+    if given.has("--remove") == bool(given.words):
+        raise CommandError("usage: console certificate FILE | --remove")
+    if given.has("--remove"):
         web_console.remove_certificate(session)
     else:
-        web_console.install_certificate(session, Path(names[0]).expanduser())
+        web_console.install_certificate(session, Path(given.words[0]).expanduser())
 
 
 def enable(session: ShellSession, arguments: list[str]) -> None:
     """Start the console and enable it at boot. With `--all`, do so on every node."""
-    ports, options = _names_and_options(arguments, ("--all",), ("--behind", "--at"), _USAGE)
+    given = parse_options("console enable [--all] [--behind ADDRESS] [--at /PATH] [PORT]", arguments)
+    ports, options = given.words, dict(given.given)
     on_all = options.pop("--all", None) is not None
     for port in ports:
         if not port.isascii() or not port.isdigit() or len(port) > 5 or not 0 < int(port) < 65536:
             raise CommandError(f"invalid port '{port}': expected 1 to 65535")
-    if len(ports) > 1:
-        raise CommandError(f"unexpected argument '{ports[1]}'; usage: {_USAGE}")
     if "--at" in options and "--behind" not in options:
         raise CommandError("--at requires --behind ADDRESS, the address of the reverse proxy")
     service_options = _service_options(ports, options)
@@ -204,25 +197,3 @@ def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
             session.out(ran.out)
     if result.failed:
         raise CommandError(f"the console was not started on {', '.join(result.failed)}; run 'crm console enable' there")
-
-
-def _names_and_options(
-    arguments: Sequence[str], flags: Collection[str], valued: Collection[str], usage: str
-) -> tuple[list[str], dict[str, str]]:
-    """Split arguments into positional names and options. Flags get an empty value. Raise CommandError if invalid."""
-    names: list[str] = []
-    found: dict[str, str] = {}
-    words = iter(arguments)
-    for word in words:
-        option, equals, value = word.partition("=")
-        if option in valued:
-            found[option] = value if equals else next(words, "")
-            if not found[option]:
-                raise CommandError(f"{option} requires a value; usage: {usage}")
-        elif word in flags:
-            found[word] = ""
-        elif word.startswith("-"):
-            raise CommandError(f"unknown option '{word}'; usage: {usage}")
-        else:
-            names.append(word)
-    return names, found

@@ -16,14 +16,13 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name
 from ipc.tool_error import format_os_error
 from manage.actions.ssh_logins import SshLogins, ssh_logins
-from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, parse
 
 Value = TypeVar("Value")
-QUIET = ("-q", "--quiet")
 COMMON = (
     Option("yes", YES),
     Option("force", FORCE),
-    Option("quiet", QUIET),
+    Option("quiet", ("-q", "--quiet")),
     Option("agent", ("--use-ssh-agent",)),
     Option("no_agent", ("--no-use-ssh-agent",)),
 )
@@ -32,11 +31,16 @@ FIREWALLD = Option("firewalld", ("--firewalld",))
 NODE_NAME = Option("node_name", ("--node-name",), value=REQUIRED)
 
 
-def reject_empty_values(command: str, known: Collection[Option], options: Parsed) -> None:
-    """Raise CommandError if a value is blank, as from an unset shell variable."""
+def parse_setup_options(command: str, known: tuple[Option, ...], arguments: list[str]) -> Parsed:
+    """Parse a command line. Raise CommandError if it is invalid or has a blank value, as from an unset variable."""
+    try:
+        options = parse(known, arguments)
+    except UsageError as error:
+        raise CommandError(f"{command}: {error.text}", (f"  see 'crm help cluster {command}'",)) from None
     for option in known:
         if option.value == REQUIRED and not all(map(str.strip, options.all(option.key))):
             raise CommandError(f"{command}: {option.names[0]} needs a value")
+    return options
 
 
 def reject_options(command: str, unusable: Collection[Option], options: Parsed, context: str) -> None:

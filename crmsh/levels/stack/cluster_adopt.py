@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import require_live_cib, with_confirmation_flags
 from host.adoption import (
     from_heartbeat,
@@ -17,21 +18,17 @@ from host.adoption.preflight import KEEP
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 
-BACK = "--back"
-
 
 @with_confirmation_flags
 def adopt(session: ShellSession, arguments: list[str]) -> None:
     """Migrate this node to Pacekeeper without stopping its resources, or roll back with `--back`."""
     require_live_cib(session)
-    unknown = [word for word in arguments if word not in (BACK, KEEP)]
-    if unknown:
-        raise CommandError(f"adopt: unknown option '{unknown[0]}': expected {KEEP}, {BACK} or -y")
-    if BACK in arguments:
+    given = parse_options(f"adopt [{KEEP}] [--back] [-y]", arguments)
+    if given.has("--back"):
         _roll_back(session)
     elif not heartbeat_control.runs():
-        pacemaker_procedure.migrate(session, partial(_print_summary, session), keeps_corosync=KEEP in arguments)
-    elif KEEP in arguments:
+        pacemaker_procedure.migrate(session, partial(_print_summary, session), keeps_corosync=given.has(KEEP))
+    elif given.has(KEEP):
         raise CommandError(
             f"adopt: {KEEP} does not apply to a Heartbeat cluster; to switch to Corosync after the "
             "migration, run 'crm cluster engine corosync'"

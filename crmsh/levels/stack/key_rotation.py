@@ -5,7 +5,8 @@ from __future__ import annotations
 import shlex
 
 from crmd.remote_access.remote_node_certificates import DIRECTORY
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from host.joining.machine_setup import reject_on_remote_node
 from host.stack.key_rotation import rotate_keys, rotate_remote_authority
 from ipc.files.node_directories import NodeDirectories
@@ -13,8 +14,8 @@ from ipc.files.node_directories import NodeDirectories
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:
     """Generate a new cluster authentication key and install it on all members in place of the old keys."""
-    if arguments:
-        _rotate_remote_authority(session, arguments[0])
+    if parse_options("rotate-key [--remote]", arguments).has("--remote"):
+        _rotate_remote_authority(session)
         return
     if session.dry_run:
         session.info("a new key would replace the old keys on all members")
@@ -29,9 +30,7 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
         session.warning(f"{text}: scp {shlex.quote(str(path / 'authkeys'))} {name}:/etc/ha.d/")
 
 
-def _rotate_remote_authority(session: ShellSession, option: str) -> None:
-    if option != "--remote":
-        raise CommandError(f"rotate-key: unknown option '{option}': the only option is --remote")
+def _rotate_remote_authority(session: ShellSession) -> None:
     reject_on_remote_node("rotate-key")
     if session.dry_run:
         session.info("a new certificate authority would replace the old one on all members and remote nodes")

@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from cib.errors import CibError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.dispatch import check_skill_level
 from crmsh.levels.stack.corosync import on_corosync, report_difference
 from heartbeat.config.corosync_conf import parse
@@ -18,16 +19,13 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from manage.configuration.sles16_agents import unsupported_agents
 
-_FIX = ("--fix", "-f")
-
 
 def health(session: ShellSession, arguments: list[str]) -> None:
     """Report the nodes whose corosync.conf does not use knet. With --fix, convert the files."""
     name, *options = arguments
-    if unknown := [word for word in options if word not in (*_FIX, "--local")]:
-        raise CommandError(f"health {name}: unknown argument '{unknown[0]}': expected --fix or --local")
-    fix = any(word in _FIX for word in options)
-    if fix and "--local" in options:
+    given = parse_options(f"health {name} [-f|--fix] [--local]", options)
+    fix = given.has("--fix")
+    if fix and given.has("--local"):
         raise CommandError(f"health {name}: converting only one node would split the cluster: omit --local")
     unsupported = _unsupported_agents(session) if name == "sles16" else []
     for line in unsupported:

@@ -211,7 +211,7 @@ def test_a_job_runs_its_command_literally_and_only_once(state, monkeypatch):
     ("arguments", "message"),
     [
         ("--rebot", "--reboot"),
-        ("--update --reboot", "needs a shell command"),
+        ("--update --reboot", "--update needs a value, not '--reboot'"),
         ("--update a --update b", "given twice"),
         ("--update 'a\rb'", "Unix line endings"),
         ("--timeout 0", "at least 1s"),

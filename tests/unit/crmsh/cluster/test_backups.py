@@ -357,9 +357,9 @@ def test_restore_is_refused_while_a_node_of_the_same_name_is_running(
 @pytest.mark.parametrize(
     ("line", "text"),
     [
-        ("backup", "the file is missing"),
+        ("backup", "FILE is missing"),
         ("backup one two", "unexpected argument 'two'"),
-        ("restore --all file", "unknown option '--all'"),
+        ("restore --all file", "Unknown option --all"),
         ("restore file 10.0.0.1", "expected a node's old and new address"),
         ("restore file 10.0.0.1=10.0.0.3 10.0.0.2=10.0.0.3", "each address may be given only once"),
         ("restore /nonexistent", "cannot read /nonexistent"),

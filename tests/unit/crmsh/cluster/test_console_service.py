@@ -32,12 +32,12 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     [
         ("0", "invalid port '0'"),
         ("7630 7631", "unexpected argument '7631'"),
-        ("--al", "unknown option '--al'"),
+        ("--al", "Unknown option --al"),
         ("--at /ha", "--at requires --behind"),
         ("--behind proxy.example", "expected the proxy's IP address, found 'proxy.example'"),
         ("--behind 10.0.0.1 --at ha", "expected a path like /ha, found 'ha'"),
         ("--behind 10.0.0.1 --at /ha/..", "expected a path like /ha"),
-        ("--behind", "--behind requires a value"),
+        ("--behind", "Missing argument for --behind"),
     ],
 )
 def test_invalid_options_are_rejected_before_any_change(cib: Path, words: str, says: str) -> None:

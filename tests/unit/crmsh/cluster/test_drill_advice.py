@@ -43,7 +43,7 @@ def test_an_accepted_loss_is_shown_but_does_not_fail_the_command(cib):
     assert (bool(accepted.failed), "a down" in accepted.out) == (False, True)
     other = run(cib, "cluster drill --accept n2 --accept='link eth9'")
     assert (bool(other.failed), "'link eth9' has no effect" in other.err) == (True, True)
-    assert "needs the name of a simulated failure" in run(cib, "cluster drill --accept").err
+    assert "Missing argument for --accept" in run(cib, "cluster drill --accept").err
 
 
 def test_a_drill_without_evidence_needs_the_printed_force_option(cib, monkeypatch):
