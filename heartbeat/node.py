@@ -94,7 +94,7 @@ from heartbeat.views.failure_detector import Detector
 from heartbeat.views.heartbeat_sender import EARLY_TIMER, AdvertisedState, Announcer, HeartbeatExtras
 from heartbeat.views.membership import BOUND_TIMER, Dropped, Membership, MembershipEffect
 from heartbeat.views.membership_change import Installed
-from heartbeat.views.protocol_versions import IncompatiblePeers, is_understood, why_not_to_join, why_to_leave
+from heartbeat.views.protocol_versions import IncompatiblePeers, is_understood, why_to_leave
 from ipc.log.record import Note
 from ipc.size_limits import MESSAGE_BYTES_MAX
 from ipc.time_units import Milliseconds
@@ -498,8 +498,6 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if not is_understood(heartbeat):
             why = why_to_leave(heartbeat, in_view=self.view is not None)
             return self._end(1, why) if why else [*self._strangers.warn_once(heartbeat)]
-        if self.view is None and (why := why_not_to_join(heartbeat.sender.name, heartbeat.understands)):
-            return self._end(1, why)
         before = self._detector.heard.get(heartbeat.sender.name)
         changed, noticed = self._detector.receive(heartbeat, now)
         known = self._detector.heard.get(heartbeat.sender.name)

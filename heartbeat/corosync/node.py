@@ -84,7 +84,6 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.views.draining_peers import TIMER_PREFIX as DRAIN_TIMERS
 from heartbeat.views.membership_change import Installed, note_installed
-from heartbeat.views.protocol_versions import why_not_to_join
 from ipc.log.record import Note
 from ipc.size_limits import MESSAGE_BYTES_MAX
 from ipc.time_units import Milliseconds
@@ -462,8 +461,6 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _on_status_message(self, sender: Process, standing: Standing, now: Milliseconds) -> list[CorosyncEffect]:
         self._views.record_status(sender, standing, now)
         if standing.sender != self._me:
-            if self.view is None and (why := why_not_to_join(standing.sender.name, standing.understands)):
-                return self._end(1, why)
             sequence = 0 if self._standing is None else self._standing.sequence
             for denial in standing.denials:
                 if reaction := self._on_denial(standing.sender.name, denial, sequence, self._initdead_ms, now):

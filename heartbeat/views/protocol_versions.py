@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from heartbeat.packets import FEATURE_LEVEL, Heartbeat
+from heartbeat.packets import Heartbeat
 from ipc.log.record import Note
 
 OLDEST, NEWEST = 1, 1
@@ -48,16 +48,6 @@ def why_to_leave(heartbeat: Heartbeat, *, in_view: bool) -> str:
     if in_view or (heartbeat.view is None and heartbeat.newest < OLDEST):
         return ""
     return f"{_difference(heartbeat)}: install the version that {heartbeat.sender.name} has, then start this node again"
-
-
-def why_not_to_join(peer: str, understands: int) -> str:
-    """Return why a node without a view must exit after hearing from `peer`, or "" if it may stay.
-
-    A release before 1.2 has the same protocol version, but lacks fencing rules on which this release relies.
-    """
-    if understands >= FEATURE_LEVEL:
-        return ""
-    return f"{peer} runs a release before 1.2: install 1.2 on this node and on all others before this version"
 
 
 def _difference(heartbeat: Heartbeat) -> str:

@@ -35,18 +35,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.node import HeartbeatNode
-from heartbeat.packets import (
-    FEATURE_LEVEL,
-    Accept,
-    Heartbeat,
-    Install,
-    NodeStatus,
-    Packet,
-    Propose,
-    Refuse,
-    ViewId,
-    Withdraw,
-)
+from heartbeat.packets import Accept, Heartbeat, Install, NodeStatus, Packet, Propose, Refuse, ViewId, Withdraw
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import Chunk, CloseLink, PeerLinkUp, Resume, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
@@ -121,7 +110,6 @@ class Bench:
             voted=0 if view is None else view.number,
             hears=hears,
             ready=ready,
-            understands=FEATURE_LEVEL,
             controller=controller,
         )
         return self.receive(heartbeat, after_ms)

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from heartbeat.packets import FEATURE_LEVEL, Heartbeat, ViewId
+from heartbeat.packets import Heartbeat, ViewId
 from heartbeat.supervision.events import EndHeartbeat
 from heartbeat.views import protocol_versions
 from ipc.log.record import Note
@@ -11,8 +11,7 @@ from tests.unit.heartbeat.test_node import A, B, Bench, of
 
 def beat(oldest: int, newest: int, view: ViewId | None = None) -> Heartbeat:
     size, number = (1, view.number) if view else (0, 0)
-    plain = Heartbeat(B, 1, "active", view, size, number, number, (A,), True, "up", understands=FEATURE_LEVEL)
-    return replace(plain, oldest=oldest, newest=newest)
+    return Heartbeat(B, 1, "active", view, size, number, number, (A,), True, "up", oldest=oldest, newest=newest)
 
 
 def test_a_version_in_common_is_enough() -> None:
@@ -47,10 +46,3 @@ def test_older_of_two_incompatible_starting_nodes_exits(monkeypatch) -> None:
     newer = Bench()
     newer.live()
     assert of(EndHeartbeat, newer.receive(beat(1, 1))) == []
-
-
-def test_a_starting_node_exits_beside_a_release_before_1_2() -> None:
-    bench = Bench()
-    bench.live()
-    (end,) = of(EndHeartbeat, bench.receive(replace(beat(1, 1, ViewId(3, "b")), understands=4)))
-    assert "b runs a release before 1.2" in end.reason
