@@ -23,6 +23,7 @@ from host.health.sbd_findings import with_sbd_findings
 from host.health.service_files.collection import examine_nodes
 from host.health.upgrade.on_nodes import about_pending_upgrade
 from host.health.upgrade.other_versions import about_other_versions
+from host.health.upgrade.supported_releases import about_unsupported_releases
 from host.joining.host_facts import addresses_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
@@ -69,6 +70,7 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     nodes = inspect_nodes(backend, found)
     found += nodes.findings
     found += about_other_versions(members, nodes.remote_versions)
+    found += about_unsupported_releases(members, nodes.remote_versions)
     if not any(each.check == passed.check for each in found):
         found.append(passed)
     found += FencingReadiness(document, nodes.failover, test).findings(status.fencing, addresses_of)

@@ -28,6 +28,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure, format_os_error
+from ipc.version import VERSION, is_unsupported
 from manage.actions.cluster_lock import ClusterLock
 from manage.cib_backend import LiveBackend
 
@@ -97,6 +98,9 @@ class JoinListener:
                         "as on the cluster nodes"
                     )
                 )
+            elif is_unsupported(knock.machine.version):
+                text = f"{knock.machine.name} runs version {knock.machine.version}. Install version {VERSION} first"
+                visitor.answer(Refused(text))
             else:
                 visit.run()
         except OSError as error:

@@ -8,6 +8,7 @@ from cib.configuration import voters
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import require_live_cib
 from host.health.upgrade.on_nodes import UpgradeFindings, check_upgrade, obstacles, require_root
+from host.health.upgrade.supported_releases import query_unsupported_releases
 from host.joining.machine_setup import reject_on_remote_node
 from manage.status.display_words import finding_lines
 
@@ -18,7 +19,8 @@ def upgrade_check(session: ShellSession, arguments: list[str]) -> None:
     reject_on_remote_node("upgrade-check")
     members = voters(session.backend.parsed())
     require_root()
-    found = check_upgrade(members)
+    unsupported = query_unsupported_releases(session.backend.client(), session.backend.parsed())
+    found = list(unsupported) or check_upgrade(members)
     session.report(UpgradeFindings(found), finding_lines(found, int(time.time())))
     if obstacles(found):
         raise CommandError("the cluster is not ready for the upgrade")

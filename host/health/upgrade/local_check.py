@@ -10,7 +10,7 @@ from crmd.client import ClientError
 from heartbeat.preflight_checks import next_boot_errors
 from host.health.upgrade.agents import about_agents, about_boot_addresses
 from host.health.upgrade.on_nodes import NOT_RUN
-from host.health.upgrade.supported_releases import about_unsupported_releases
+from host.health.upgrade.supported_releases import query_unsupported_releases
 from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
@@ -61,7 +61,7 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
         remedy = advise(LEVEL_ADVICE, "rm", str(directories.config / LEVEL_FILE), on=name)
         yield Finding.of(WRONG, "upgrade.compatibility-level", f"on {name}, {level}", remedy=remedy, node=name)
     if not node.is_remote_kind:  # A remote node neither schedules nor fences, and sees a filtered CIB.
-        if unsupported := list(about_unsupported_releases(backend.client(), document, name)):
+        if unsupported := list(query_unsupported_releases(backend.client(), document, name)):
             yield from unsupported
             return  # The other checks assume the behaviour of 1.2.
         for error in next_boot_errors(directories, name):

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from crmd.client import names_server
 from crmd.messages import NodeFiles
 from crmd.request_origin import one_line
+from host.health.upgrade.supported_releases import UNSUPPORTED
 from host.install.installed_paths import OWN_NAME, package_home
 from ipc import exit_codes
 from ipc.files.node_directories import RUN_VARIABLE, NodeDirectories
@@ -74,6 +75,7 @@ def about_pending_upgrade(members: Sequence[NodeFiles]) -> list[Finding]:
         if each.level == WRONG
         else each
         for each in found
+        if each.code != UNSUPPORTED  # The health check reports this itself.
     ]
 
 

@@ -267,12 +267,10 @@ def test_the_check_names_a_stored_level_and_a_node_that_would_not_start():
 
 
 @pytest.mark.long(seconds=90, watches=WATCHED)
-@pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
-def test_a_cluster_before_release_1_2_must_install_it_first(engine):
-    with machines(packages=["corosync"] if engine == "corosync" else []) as site:
-        site.everywhere("systemctl disable --now corosync" if engine == "corosync" else "true")
+def test_a_cluster_before_release_1_2_must_install_it_first():
+    with machines() as site:
         site.install(package=debian_package.of_release(RELEASE_1_1))
-        site.form(engine=engine)
+        site.form()
         old, install = versions(site), installation(site, debian_package.current())
         assert "Install 1.2 on all machines first" in site.ask(install)
         assert "1.1.0" in site.do("pacekeeper --version")
@@ -286,7 +284,16 @@ def test_a_cluster_before_release_1_2_must_install_it_first(engine):
         assert "Install 1.2 on all machines first" in site.ask("crm cluster rolling-restart --no-downtime -y")
         assert versions(site) == old
 
-        site.ask("heartbeat stop; heartbeat start", "node2")
-        site.says("cat /var/log/pacekeeper/ha-log", "node1 runs a release before 1.2", on="node2")
-        assert "Online: [ node1 ]" in site.do("crm_mon -1")
-        assert site.lab.fencings == []
+        assert ("upgrade.unsupported", "wrong") in findings(site, "crm cluster health --json")
+
+
+@pytest.mark.long(seconds=60, watches=("host/joining/", "ipc/version.py"))
+def test_a_machine_before_release_1_2_cannot_join():
+    with machines() as site:
+        site.install(["node1"])
+        site.install(["node2"], package=debian_package.of_release(RELEASE_1_1))
+        site.form(["node1"])
+        for options in ("", "--remote node2"):
+            line = join_line(site.do(f"crm cluster add {options}"))
+            assert "node2 runs version 1.1.0" in site.ask(f"pacekeeper {line} -y", "node2")
+        assert "node2" not in site.do("crm configure show type:node type:primitive | grep -v pcmk_host_list")

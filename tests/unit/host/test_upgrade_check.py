@@ -72,7 +72,7 @@ def test_machines_before_release_1_2_are_named(monkeypatch, member, arbiter, rem
     client = SimpleNamespace(change_files=lambda *_, **__: FilesChanged(0, members, ()))
     monkeypatch.setattr(supported_releases, "versions_by_node", lambda *_: {"db7": remote})
     found = list(
-        supported_releases.about_unsupported_releases(client, WorkingCopy.from_bytes(cib().encode()).document, "n1")
+        supported_releases.query_unsupported_releases(client, WorkingCopy.from_bytes(cib().encode()).document, "n1")
     )
     assert [each.summary for each in found] == expected
     assert obstacles(found) == found
