@@ -61,7 +61,7 @@ from lab.simulator.checks.suite import UNCHECKED
 from lab.simulator.checks.transitions import TransitionWatch
 from lab.simulator.nodes.agents import SimulatedResources
 from lab.simulator.nodes.host import Host
-from lab.simulator.nodes.process import RemoteLink, SimulatedProcess, SimulatedSocket
+from lab.simulator.nodes.process import EndPoint, RemoteLink, SimulatedProcess, SimulatedSocket
 from lab.simulator.nodes.scheduler import SchedulerProcess
 from lab.simulator.scenario import MARK
 from lab.simulator.world import BOOT_OFFSET_MS
@@ -171,7 +171,9 @@ class ControllerProcess(SimulatedProcess):
         """Start using a new connection to the heartbeat daemon."""
         self.machine.cluster.invariants.orders.controller_begins(self.machine.name, self)
         self._messaging = connection
-        connection.handlers[self] = _FromMessaging(self)
+        connection.handlers[self] = EndPoint(
+            lambda message: self.dispatch(FromHeartbeat(message)), self.messaging_ended
+        )
         self._send_keepalive()
 
     def _send_keepalive(self) -> None:
@@ -181,7 +183,7 @@ class ControllerProcess(SimulatedProcess):
 
     def attach_executor(self, connection: SimulatedSocket) -> None:
         """Start using a new connection to lrmd. A stalled controller first handles the loss of the previous one."""
-        connection.handlers[self] = _FromExecutor(self)
+        connection.handlers[self] = EndPoint(lambda message: self.dispatch(FromExecutor(message)), self.executor_ended)
         self.later(0, lambda: self._executor_connected(connection))
 
     def _executor_connected(self, connection: SimulatedSocket) -> None:
@@ -219,9 +221,10 @@ class ControllerProcess(SimulatedProcess):
             self._watch.decided(event.graph)
         elif isinstance(event, BackgroundResult):
             self.works_apart -= 1
-        effects = self.core.handle(_event(event), self.world.now)
+        assert isinstance(event, Event)
+        effects = self.core.handle(event, self.world.now)
         for observer in self._observers:
-            observer.on_controller_event(self.node, _event(event), effects)
+            observer.on_controller_event(self.node, event, effects)
         for effect in effects:
             self._perform(effect)
             if not self.alive:
@@ -407,30 +410,3 @@ class ControllerProcess(SimulatedProcess):
         """Return the nodes on which each primitive is active according to this controller's CIB."""
         outcome = schedule(unpack(self.core.document.copy(), as_run=True), self.machine.wall_seconds(self.world.now))
         return {name: set(place.current) for name, place in outcome.placements.items() if place.current}
-
-
-def _event(event: object) -> Event:
-    assert isinstance(event, Event)
-    return event
-
-
-class _FromMessaging:
-    def __init__(self, process: ControllerProcess) -> None:
-        self._process = process
-
-    def received(self, message: object) -> None:
-        self._process.dispatch(FromHeartbeat(message))  # type: ignore[arg-type]
-
-    def closed(self) -> None:
-        self._process.messaging_ended()
-
-
-class _FromExecutor:
-    def __init__(self, process: ControllerProcess) -> None:
-        self._process = process
-
-    def received(self, message: object) -> None:
-        self._process.dispatch(FromExecutor(message))  # type: ignore[arg-type]
-
-    def closed(self) -> None:
-        self._process.executor_ended()

@@ -7,7 +7,7 @@ from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.nodes.agents import SimulatedResources
 from lab.simulator.nodes.host import Host
-from lab.simulator.nodes.process import SimulatedProcess, SimulatedSocket
+from lab.simulator.nodes.process import EndPoint, SimulatedProcess, SimulatedSocket
 from lrmd.events import (
     AgentsFound,
     ClearNote,
@@ -82,14 +82,22 @@ class ExecutorProcess(SimulatedProcess):
     def attach_supervisor(self, connection: SimulatedSocket) -> None:
         """Start using a new connection to the supervisor."""
         self._supervisor = connection
-        connection.handlers[self] = _FromSupervisor(self)
+        connection.handlers[self] = EndPoint(self._from_supervisor, self.supervisor_gone)
         self.post(SupervisorConnected())
 
     def attach_crmd(self, connection: SimulatedSocket) -> None:
         """Accept a connection from the controller."""
         self._crmd = connection
-        connection.handlers[self] = _FromCrmd(self, connection)
+        connection.handlers[self] = EndPoint(
+            lambda message: self.dispatch(CrmdMessage(message)), lambda: self.crmd_gone(connection)
+        )
         self.post(CrmdConnected())
+
+    def _from_supervisor(self, message: object) -> None:
+        if isinstance(message, ViewState):
+            self.dispatch(ViewChanged(message))
+        elif isinstance(message, StopEverything):
+            self.dispatch(message)
 
     def supervisor_gone(self) -> None:
         """Handle the loss of the connection to the supervisor."""
@@ -107,7 +115,8 @@ class ExecutorProcess(SimulatedProcess):
         """Pass an event to the core and perform its effects."""
         if isinstance(event, ViewChanged):
             self._told_view = event.state.number
-        effects = self.core.handle(_event(event), self.world.now)
+        assert isinstance(event, Event)
+        effects = self.core.handle(event, self.world.now)
         if isinstance(event, CrmdMessage) and isinstance(event.message, Execute | Cancel | Forget):
             self._check_request(event.message, effects)
         if isinstance(event, CrmdMessage) and isinstance(event.message, Hello) and self._crmd is not None:
@@ -176,34 +185,3 @@ class ExecutorProcess(SimulatedProcess):
         self.world.trace(str(self), f"{operation.action} {operation.resource} [{operation.interval_ms}]")
         self.machine.cluster.invariants.executor.began(self.machine.name, operation)
         self._resources.spawn(effect.run_id, operation, lambda exited: self.post(exited, 1))
-
-
-def _event(event: object) -> Event:
-    assert isinstance(event, Event)
-    return event
-
-
-class _FromSupervisor:
-    def __init__(self, process: ExecutorProcess) -> None:
-        self._process = process
-
-    def received(self, message: object) -> None:
-        if isinstance(message, ViewState):
-            self._process.dispatch(ViewChanged(message))
-        elif isinstance(message, StopEverything):
-            self._process.dispatch(message)
-
-    def closed(self) -> None:
-        self._process.supervisor_gone()
-
-
-class _FromCrmd:
-    def __init__(self, process: ExecutorProcess, connection: SimulatedSocket) -> None:
-        self._process = process
-        self._connection = connection
-
-    def received(self, message: object) -> None:
-        self._process.dispatch(CrmdMessage(message))  # type: ignore[arg-type]
-
-    def closed(self) -> None:
-        self._process.crmd_gone(self._connection)

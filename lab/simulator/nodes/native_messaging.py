@@ -82,7 +82,8 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
 
     def dispatch(self, event: object) -> None:
         """Pass an event to the core and perform its effects."""
-        for effect in self.core.handle(_event(event), self.world.now):
+        assert isinstance(event, Event)
+        for effect in self.core.handle(event, self.world.now):
             self._perform(effect)
             if not self.alive:
                 return
@@ -147,11 +148,6 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
             self._dial(packet.sender)
         self._watch.received(packet)
         self.dispatch(DatagramReceived(packet, "eth0"))
-
-
-def _event(event: object) -> Event:
-    assert isinstance(event, Event)
-    return event
 
 
 def hand_over(machine: SimulatedMachine, packet: Packet) -> None:

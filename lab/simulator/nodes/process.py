@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Protocol
+from dataclasses import dataclass
+from typing import Any, Protocol
 
 from ipc.timers import TimerFired
 from lab.simulator.nodes.host import Host
@@ -145,14 +146,14 @@ class SimulatedProcess:
         self.machine.process_died(self, reason)
 
 
-class EndPoint(Protocol):
+@dataclass(frozen=True)
+class EndPoint:
     """The receiving side of a simulated socket."""
 
-    def received(self, message: object) -> None:
-        """Handle a message from the peer."""
-
-    def closed(self) -> None:
-        """Handle the end of the connection."""
+    received: Callable[[Any], None]
+    """Handles a message from the peer."""
+    closed: Callable[[], None]
+    """Handles the end of the connection."""
 
 
 class SimulatedSocket:

@@ -13,7 +13,7 @@ from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.nodes.crash_announcer import StopAllExecutor
 from lab.simulator.nodes.executor import ExecutorProcess
 from lab.simulator.nodes.machine import MachineCluster, SimulatedMachine
-from lab.simulator.nodes.process import RemoteLink, SimulatedSocket
+from lab.simulator.nodes.process import EndPoint, RemoteLink, SimulatedSocket
 from lab.simulator.nodes.supervisor import SimulatedSupervisor
 from remoted.events import (
     VIEW,
@@ -168,7 +168,9 @@ class RemotedProcess(SimulatedSupervisor):
     def _connect(self, executor: ExecutorProcess) -> None:
         if executor.alive:
             self._executor = self.machine.connect(self, executor)
-            self._executor.handlers[self] = _FromExecutor(self)
+            self._executor.handlers[self] = EndPoint(
+                lambda message: self.dispatch(FromExecutor(message)), lambda: self.dispatch(ExecutorGone())
+            )
             executor.attach_crmd(self._executor)
             self.dispatch(ExecutorConnected())
 
@@ -220,14 +222,3 @@ class RemotedProcess(SimulatedSupervisor):
                 self.machine.note(self, effect)
             case OwnerChanged():
                 pass
-
-
-class _FromExecutor:
-    def __init__(self, process: RemotedProcess) -> None:
-        self._process = process
-
-    def received(self, message: object) -> None:
-        self._process.dispatch(FromExecutor(message))  # type: ignore[arg-type]
-
-    def closed(self) -> None:
-        self._process.dispatch(ExecutorGone())

@@ -16,7 +16,7 @@ from ipc.supervision import ExecutorState
 from lab.simulator.nodes.controller import ControllerProcess
 from lab.simulator.nodes.executor import ExecutorProcess
 from lab.simulator.nodes.host import Host
-from lab.simulator.nodes.process import SimulatedProcess, SimulatedSocket
+from lab.simulator.nodes.process import EndPoint, SimulatedProcess, SimulatedSocket
 
 TAKES_THE_LOCK_MS = (10, 100)
 
@@ -65,9 +65,16 @@ class SimulatedSupervisor(SimulatedProcess):
         """Accept a child's connection."""
         connection = self.machine.connect(self, child)
         self._sockets[child.name] = connection
-        connection.handlers[self] = _FromChild(self, child)
+        detached = ChildDetached(child.name, child.pid)  # type: ignore[arg-type]
+        connection.handlers[self] = EndPoint(self._from_child, lambda: self.dispatch(detached))
         child.attach_supervisor(connection)
         self.post(ChildAttached(child.name, child.pid))  # type: ignore[arg-type]
+
+    def _from_child(self, message: object) -> None:
+        if isinstance(message, ExecutorState):
+            self.dispatch(ExecutorReported(message))
+        else:
+            self.dispatch(ControllerSaid(message))  # type: ignore[arg-type]
 
     def child_died(self, child: SimulatedProcess, reason: str) -> None:
         """Handle a process's exit, and start any child that was waiting for its lock."""
@@ -82,18 +89,3 @@ class SimulatedSupervisor(SimulatedProcess):
         connection = self._sockets.get(kind)
         if connection is not None:
             connection.send(self, message)
-
-
-class _FromChild:
-    def __init__(self, process: SimulatedSupervisor, child: SimulatedProcess) -> None:
-        self._process = process
-        self._child = child
-
-    def received(self, message: object) -> None:
-        if isinstance(message, ExecutorState):
-            self._process.dispatch(ExecutorReported(message))
-        else:
-            self._process.dispatch(ControllerSaid(message))  # type: ignore[arg-type]
-
-    def closed(self) -> None:
-        self._process.dispatch(ChildDetached(self._child.name, self._child.pid))  # type: ignore[arg-type]
