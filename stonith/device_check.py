@@ -65,7 +65,6 @@ class Checkup:
         """
         self._registry = DeviceRegistry()
         self._registry.configure(configured)
-        self._me = me
         self._nodes = tuple(node for node in nodes if not is_same_node(node, me))
         """The targets to test. The local node is excluded because a node never fences itself with a device."""
         self._members = tuple(members)

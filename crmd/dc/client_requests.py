@@ -82,7 +82,6 @@ class DcClients:
         self._outbox = outbox
         self._term = term
         self._cib = cib
-        self._join = join
         self._execution = execution
         self.dampening = Dampening(outbox, term, cib, join, execution)
         self.files = FileChanges(outbox, term, cib, join)

@@ -161,11 +161,11 @@ def _run(call: ToolCall) -> str:
         raise UsageError(f"--node can be used only with --query: --{command} changes the CIB of all nodes")
     timeout_s = seconds(given.get("timeout"), "--timeout") if given.has("timeout") else 0
     if given.has("show-access"):
-        return _access(command, given, _backend(timeout_s, None))
+        return _access(command, given, open_backend(timeout_s=timeout_s))
     user = given.get("user") if given.has("user") else None
     if command != "commit-transaction" and not given.has("node"):
         return _apply(command, given, timeout_s, user)
-    backend = _backend(timeout_s, user)
+    backend = open_backend(timeout_s=timeout_s, user=user)
     return _commit(given, backend) if command == "commit-transaction" else _ask_node(given, backend)
 
 
@@ -192,7 +192,7 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
 
 
 def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> str:
-    backend, request = _backend(timeout_s, user), _request(command, given)
+    backend, request = open_backend(timeout_s=timeout_s, user=user), _request(command, given)
     if command == "query" and backend.live and legacy_node_state.needs_conversion(request):
         return _format_result(_searched(backend, request), given, live=True)
     results = backend.apply([request], force=given.has("force"))
@@ -206,10 +206,6 @@ def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> s
 def _searched(backend: Backend, request: Request) -> bytes:
     with cib_errors_as(BackendError):
         return legacy_node_state.search(backend.read(), request)
-
-
-def _backend(timeout_s: float, user: str | None) -> Backend:
-    return open_backend(timeout_s=timeout_s, user=user)
 
 
 def _request(command: str, given: Parsed) -> Request:

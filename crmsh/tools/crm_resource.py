@@ -177,7 +177,7 @@ def _answer(call: ToolCall) -> int:
             raise UsageError("--class, --agent, and --provider cannot be used with -r/--resource")
         raise UsageError("--class, --agent, and --provider can only be used with --validate and --force-*")
     handlers = (
-        ("digests", _digests), *((option, _by_hand) for option in _BY_HAND),
+        ("digests", digests), *((option, run_agent_action) for option in _BY_HAND),
         ("list-raw", _list_raw), ("list-cts", _list_raw), ("query-xml", _query_xml), ("query-xml-raw", _query_xml),
         ("locate", _locate), ("why", _why), ("constraints", _constraints), ("stack", _constraints),
         ("get-parameter", _get_value), ("set-parameter", set_value), ("delete-parameter", delete_value),
@@ -216,14 +216,6 @@ def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
 
 
 # --- agents
-
-
-def _by_hand(call: ToolCall, backend: Backend) -> int:
-    return run_agent_action(call, backend)
-
-
-def _digests(call: ToolCall, backend: Backend) -> int:
-    return digests(call, backend)
 
 
 # --- queries

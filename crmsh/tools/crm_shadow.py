@@ -131,7 +131,7 @@ def _show_file(call: ToolCall, name: str) -> int:
 
 
 def _display(call: ToolCall, name: str) -> int:
-    text = _document(_content(name), str(shadow_path(name))).to_bytes().decode()
+    text = Document.from_bytes(_content(name), str(shadow_path(name))).to_bytes().decode()
     if call.as_xml:
         call.root.add("shadow", instance=name).add("content").raw = text
     call.print_text(text)
@@ -139,8 +139,8 @@ def _display(call: ToolCall, name: str) -> int:
 
 
 def _diff(call: ToolCall, name: str) -> int:
-    active = _document(_active_content(), "the active CIB")
-    shadow = _document(_content(name), str(shadow_path(name)))
+    active = Document.from_bytes(_active_content(), "the active CIB")
+    shadow = Document.from_bytes(_content(name), str(shadow_path(name)))
     shown = call.root.add("shadow", instance=name) if call.as_xml else None
     changes = compare(active.root, shadow.root)
     if not changes:
@@ -163,7 +163,7 @@ def _edit(name: str) -> int:
         raise Failure(exit_codes.SYSTEM_ERROR, f"Could not start the editor '{editor}' (EDITOR): {error}") from None
     if code:
         raise Failure(exit_codes.ERROR, f"The editor '{editor}' exited with status {code}")
-    _document(_content(name), str(path))
+    Document.from_bytes(_content(name), str(path))
     return exit_codes.OK
 
 
@@ -285,10 +285,6 @@ def _write(name: str, data: bytes) -> None:
         text = f"Could not create {path.parent}: {error.strerror}; set CIB_shadow_dir to use another directory"
         raise Failure(exit_codes.CANNOT_CREATE, text) from None
     file_backend(str(path)).write(data)
-
-
-def _document(data: bytes, source: str) -> Document:
-    return Document.from_bytes(data, source)
 
 
 def _refuse_existing(call: ToolCall, name: str) -> None:
