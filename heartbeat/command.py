@@ -26,6 +26,7 @@ from heartbeat.preflight_checks import check_all, check_node_options
 from heartbeat.realtime_scheduling import starved_ms
 from ipc import entry_points, node_options
 from ipc.access.permission_denied_reply import NotPermitted
+from ipc.files.descriptors import closing_descriptor, redirect_to_null
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_failure, start_problem
@@ -280,9 +281,7 @@ def _write(stream: TextIO | None, text: str) -> None:
         stream.write(text)
         stream.flush()
     except OSError as error:
-        null = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(null, stream.fileno())  # discard later output, including the interpreter's final flush
-        os.close(null)
+        redirect_to_null(stream.fileno())  # discard later output, including the interpreter's final flush
         if stream is sys.stdout and not isinstance(error, BrokenPipeError):
             _print_error(f"heartbeat: cannot write to standard output: {error.strerror}")
 
@@ -586,11 +585,8 @@ def _wait_for_exit(pid: int) -> bool:
         pidfd = os.pidfd_open(pid)
     except OSError:
         return True
-    try:
-        ready, _, _ = select.select([pidfd], [], [], 30.0)
-        return bool(ready)
-    finally:
-        os.close(pidfd)
+    with closing_descriptor(pidfd):
+        return bool(select.select([pidfd], [], [], 30.0)[0])
 
 
 def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:

@@ -6,13 +6,13 @@ is one line with the port and the token.
 
 from __future__ import annotations
 
-import os
 import sys
 from typing import cast
 
 from host.joining.invitation import Kind
 from host.joining.listener import serve_invitation
 from ipc import exit_codes
+from ipc.files.descriptors import redirect_to_null
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure, format_os_error
 
@@ -38,10 +38,7 @@ def _announce_and_detach(port: int, token: str) -> None:
     """Print the port and token, then detach from the caller's standard streams."""
     sys.stdout.write(f"{port} {token}\n")
     sys.stdout.flush()
-    null = os.open(os.devnull, os.O_RDWR)
-    for stream in (0, 1, 2):
-        os.dup2(null, stream)
-    os.close(null)
+    redirect_to_null(0, 1, 2)
 
 
 if __name__ == "__main__":

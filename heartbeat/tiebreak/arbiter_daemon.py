@@ -23,6 +23,7 @@ from heartbeat.network.rejected_packets import Refusals
 from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
+from ipc.files.descriptors import sync_directory
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note, render
 from ipc.text.config_file_errors import render as render_problem
@@ -69,11 +70,7 @@ def write_arbiter_state(path: Path, kept: ArbiterState) -> None:
         file.flush()
         os.fsync(file.fileno())
     new.replace(path)
-    directory = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
+    sync_directory(path.parent)
 
 
 class ArbiterServer:
