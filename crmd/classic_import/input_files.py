@@ -13,17 +13,14 @@ from crmd.classic_import.import_plan import ImportPlan
 from crmd.classic_import.primitives import FindScript, KnowsStatus, executable, script_finder
 from crmd.classic_import.to_cib import ImportRefused, LegacySettings, plan_import
 from heartbeat.config.cib_import_settings import ForImport, StonithLine
-from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
 from ipc.system.programs import ProgramError, run_program
 from ipc.text.config_file_errors import has_errors, render
 from lrmd.classes.heartbeat import HeartbeatClass
+from lrmd.classes.lsb import init_directories
 from lrmd.classes.stonith import StonithClass
 from lrmd.classes.systemd import SystemdClass
 
-INIT_DIRECTORIES = tuple(map(Path, this_family().init_scripts))
-INIT_VARIABLE = "PACEKEEPER_LSB_DIRS"
-"""The variable that lists additional init script directories, separated by colons. They are searched first."""
 _FILE_BYTES_MAX = 64 * 1024
 _SCRIPT_BYTES = 256 * 1024
 _STATUS = re.compile(rb"status|monitor|\$\{?[@*]|(?:init\.d/|\b(?:service|systemctl|exec)\b).*\$")
@@ -93,12 +90,12 @@ def read_plan(config: Path, ha_cf: ForImport, labels: Mapping[str, str] | None =
 
 def finder_of(config: Path) -> FindScript:
     """Return a function that locates a script or systemd unit on this node by name."""
-    return script_finder(config / "resource.d", init_directories(), SystemdClass({}, os.environ).has)
+    return script_finder(config / "resource.d", tuple(init_directories(os.environ)), SystemdClass({}, os.environ).has)
 
 
 def status_reader_of(config: Path) -> KnowsStatus:
     """Return a function that checks whether a service on this node supports the `status` action."""
-    by_text = status_reader((config / "resource.d", *init_directories()))
+    by_text = status_reader((config / "resource.d", *init_directories(os.environ)))
     scripts = HeartbeatClass({}, os.environ, config)
     return lambda name: by_text(name) or scripts.has_own_unit(name)
 
@@ -123,12 +120,6 @@ def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:
         return not text.startswith(b"#!") or any(_STATUS.search(line) for line in lines)
 
     return knows_status
-
-
-def init_directories() -> tuple[Path, ...]:
-    """Return the directories to search for init scripts."""
-    extra = tuple(Path(part) for part in os.environ.get(INIT_VARIABLE, "").split(":") if part)
-    return extra + INIT_DIRECTORIES
 
 
 def can_fence_with(agent: str) -> bool:

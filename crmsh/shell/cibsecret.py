@@ -14,8 +14,9 @@ from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter
+from manage.actions.edit_configuration import edit
+from manage.actions.resource_parameters import delete_parameter, find_resource
+from manage.actions.secret_parameters import value_in_cib
 from manage.actions.secrets import Delivery, Secret, other_nodes, synchronise_all
 from manage.cib_backend import Backend
 from manage.common.option_parser import Option, UsageError
@@ -82,7 +83,7 @@ def _execute(call: ToolCall) -> int:
     of = Secret(resource, name)
     if no_cib:
         return _without_cib(command, of, value, nodes)
-    known = _in_cib(backend, of)
+    known = value_in_cib(backend, of)
     _refuse(command, of, known, value)
     if command == "delete" and known != MARK:
         return _delete_plain(backend, of, nodes)
@@ -92,10 +93,6 @@ def _execute(call: ToolCall) -> int:
     if command == "check":
         return _check(of, nodes)
     return crm.main(["resource", "secret", resource, command, name, *value])
-
-
-def _in_cib(backend: Backend, of: Secret) -> str | None:
-    return get_parameter(find_resource(read_copy(backend), of.resource), _TAG, of.name)
 
 
 def _delete_plain(backend: Backend, of: Secret, nodes: list[str]) -> int:

@@ -51,7 +51,7 @@ def set_secret(backend: Backend, secret: Secret, value: str, *, force: bool) -> 
     """Write the secret files, and make the parameter refer to them."""
     _require_own_parameter(backend, secret)
     stored = store_secret(backend, secret, value)
-    if _in_cib(backend, secret) == MARK:
+    if value_in_cib(backend, secret) == MARK:
         return stored
     _write(backend, secret, MARK, force)
     return replace(stored, is_changed=True)
@@ -59,7 +59,7 @@ def set_secret(backend: Backend, secret: Secret, value: str, *, force: bool) -> 
 
 def stash_secret(backend: Backend, secret: Secret, *, force: bool) -> StoredSecret:
     """Move a parameter's value from the CIB to the secret files."""
-    value = _in_cib(backend, secret)
+    value = value_in_cib(backend, secret)
     if value is None:
         raise ActionError(exit_codes.ERROR, f"'{secret.resource}' has no parameter '{secret.name}'")
     if value == MARK:
@@ -69,7 +69,7 @@ def stash_secret(backend: Backend, secret: Secret, *, force: bool) -> StoredSecr
 
 def remove_secret(backend: Backend, secret: Secret, *, unstash: bool, force: bool) -> Delivery:
     """Remove the secret files. Move the value into the CIB if `unstash` is set, and otherwise delete the parameter."""
-    if _in_cib(backend, secret) != MARK:
+    if value_in_cib(backend, secret) != MARK:
         advice = f": run 'crm resource param {secret.resource} delete {shlex.quote(secret.name)}' to delete it"
         raise ActionError(exit_codes.ERROR, f"'{secret.name}' is not stored as a secret{'' if unstash else advice}")
     value = secret.read() if unstash else None
@@ -115,7 +115,8 @@ def _require_own_parameter(backend: Backend, secret: Secret) -> None:
         raise ActionError(exit_codes.ERROR, f"{text}, and a secret cannot be shared: remove the reference, then {way}")
 
 
-def _in_cib(backend: Backend, secret: Secret) -> str | None:
+def value_in_cib(backend: Backend, secret: Secret) -> str | None:
+    """Return the value of the secret's parameter in the CIB, or None if it is not set."""
     return get_parameter(find_resource(read_copy(backend), secret.resource), _TAG, secret.name)
 
 

@@ -1,5 +1,7 @@
 """The names that Pacemaker's crm_mon uses for agent exit codes and operation statuses."""
 
+from lrmd.exit_code_names import STATUS_WORDS
+
 OCF_TEXTS = {
     0: "OK",
     1: "Error occurred",
@@ -16,21 +18,7 @@ OCF_TEXTS = {
     193: "No exit status available",
 }
 
-STATUS_TEXTS = {
-    -1: "pending",
-    0: "Done",
-    1: "Cancelled",
-    2: "Timed Out",
-    3: "NOT SUPPORTED",
-    4: "Error",
-    5: "Hard error",
-    6: "Fatal error",
-    7: "Not installed",
-    8: "Not connected",
-    9: "Internal communication failure",
-    10: "No fence device",
-    11: "CIB secrets unavailable",
-}
+STATUS_TEXTS = STATUS_WORDS | {0: "Done", 9: "Internal communication failure"}
 
 
 def rc_text(rc: int) -> str:
