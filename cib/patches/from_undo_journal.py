@@ -68,12 +68,7 @@ class _Recording:
         return before is not None and dict(before).get("id") != node.get("id")
 
     def _inside_created(self, node: Element) -> bool:
-        current: Element | None = node
-        while current is not None:
-            if current in self._ever_created:
-                return True
-            current = current.getparent()
-        return False
+        return node in self._ever_created or any(parent in self._ever_created for parent in node.iterancestors())
 
     def _rewrite_section(self, path: str) -> None:
         """Add the deletion and recreation of a whole CIB section to the patch.

@@ -348,12 +348,7 @@ class Tree:
 
 
 def _is_in(node: Element, ancestor: Element) -> bool:
-    current: Element | None = node
-    while current is not None:
-        if current is ancestor:
-            return True
-        current = current.getparent()
-    return False
+    return node is ancestor or ancestor in node.iterancestors()
 
 
 def attributes_of(element: Element) -> Attributes:
