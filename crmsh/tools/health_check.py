@@ -2,34 +2,20 @@
 
 from __future__ import annotations
 
-import signal
 import sys
-from contextlib import suppress
-from pathlib import Path
 
-import msgspec
-
+from crmd.health_report import HealthRun
+from crmsh.tools.json_queries import run_background_job
 from host.health.findings_for_clients import run_in_background
-from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend
 
 SECONDS_MAX = 200
 """The process's own time limit, in case the controller, which has a shorter timeout, has died."""
 
 
-def main() -> int:
-    """Run the health checks, print the result as JSON and return the exit code."""
-    signal.alarm(SECONDS_MAX)
-    with suppress(OSError):
-        Path("/proc/self/oom_score_adj").write_text("1000")
-    try:
-        run = run_in_background(LiveBackend(), with_problems="--problems" in sys.argv)
-    except Failure as error:
-        sys.stderr.write(f"{error.text}\n")
-        return error.rc
-    sys.stdout.buffer.write(msgspec.json.encode(run))
-    return 0
+def _check() -> HealthRun:
+    return run_in_background(LiveBackend(), with_problems="--problems" in sys.argv)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_background_job(_check, SECONDS_MAX))

@@ -1,11 +1,15 @@
-"""Input and output of the inspection programs, which read a JSON query and print a JSON result."""
+"""Input and output of the helper programs that read a JSON query or print a JSON result."""
 
+import signal
 import sys
 from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
 from typing import TypeVar
 
 import msgspec
 
+from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 
 Query = TypeVar("Query")
@@ -22,3 +26,17 @@ def read_query(kind: type[Query], name: str) -> Query:
 def answer_query(kind: type[Query], name: str, answer: Callable[[Query], object]) -> None:
     """Read a query with `read_query`, and write the result of `answer` to standard output."""
     sys.stdout.buffer.write(msgspec.json.encode(answer(read_query(kind, name))))
+
+
+def run_background_job(job: Callable[[], object], limit_s: int) -> int:
+    """Run a job for the controller within a time limit, print its result as JSON and return the exit code."""
+    signal.alarm(limit_s)
+    with suppress(OSError):
+        Path("/proc/self/oom_score_adj").write_text("1000")  # be the OOM killer's first choice
+    try:
+        result = job()
+    except Failure as error:
+        sys.stderr.write(f"{error.text}\n")
+        return error.rc
+    sys.stdout.buffer.write(msgspec.json.encode(result))
+    return 0
