@@ -6,7 +6,7 @@ It accepts the parameters of Pacemaker's HealthCPU agent.
 import sys
 
 from ocf import agent
-from ocf.agent import Agent, Call, Exit, Parameter
+from ocf.agent import Agent, Call, Exit
 from ocf.lib import cpu_usage, node_attributes
 
 
@@ -25,22 +25,8 @@ AGENT = Agent(
     "Run it as a clone with allow-unhealthy-nodes=true, and set the cluster property node-health-strategy.",
     parameters=(
         node_attributes.state_parameter(),
-        Parameter(
-            "yellow_limit",
-            "Limit for yellow",
-            "The percentage of idle time below which the node is yellow.",
-            "integer",
-            "50",
-            reloadable=True,
-        ),
-        Parameter(
-            "red_limit",
-            "Limit for red",
-            "The percentage of idle time below which the node is red.",
-            "integer",
-            "10",
-            reloadable=True,
-        ),
+        cpu_usage.limit_parameter("yellow", "idle time below", "50"),
+        cpu_usage.limit_parameter("red", "idle time below", "10"),
         node_attributes.dampening_parameter("dampening", "30s"),
     ),
     actions=node_attributes.measuring_actions(10),

@@ -6,7 +6,7 @@ It accepts the parameters of Pacemaker's HealthIOWait agent.
 import sys
 
 from ocf import agent
-from ocf.agent import Agent, Call, Exit, Parameter
+from ocf.agent import Agent, Call, Exit
 from ocf.lib import cpu_usage, node_attributes
 
 
@@ -27,22 +27,8 @@ AGENT = Agent(
     "Run it as a clone with allow-unhealthy-nodes=true, and set the cluster property node-health-strategy.",
     parameters=(
         node_attributes.state_parameter(),
-        Parameter(
-            "yellow_limit",
-            "Limit for yellow",
-            "The percentage of I/O wait time above which the node is yellow.",
-            "integer",
-            "10",
-            reloadable=True,
-        ),
-        Parameter(
-            "red_limit",
-            "Limit for red",
-            "The percentage of I/O wait time above which the node is red.",
-            "integer",
-            "15",
-            reloadable=True,
-        ),
+        cpu_usage.limit_parameter("yellow", "I/O wait time above", "10"),
+        cpu_usage.limit_parameter("red", "I/O wait time above", "15"),
         node_attributes.dampening_parameter("dampening", "5s"),
     ),
     actions=node_attributes.measuring_actions(10),

@@ -4,7 +4,7 @@ import time
 from pathlib import Path
 from typing import Literal
 
-from ocf.agent import Call, Exit, fail
+from ocf.agent import Call, Exit, Parameter, fail
 from ocf.lib.durations import seconds
 
 _STAT = Path("/proc/stat")
@@ -26,6 +26,12 @@ def percentage(call: Call, state: Literal["idle", "iowait"]) -> int:
 def _ticks() -> dict[str, int]:
     with _STAT.open(encoding="ascii") as file:
         return dict(zip(_STATES, map(int, file.readline().split()[1:]), strict=False))
+
+
+def limit_parameter(colour: str, condition: str, default: str) -> Parameter:
+    """Return the parameter with the limit for a colour. `condition` is a phrase such as "idle time below"."""
+    text = f"The percentage of {condition} which the node is {colour}."
+    return Parameter(f"{colour}_limit", f"Limit for {colour}", text, "integer", default, reloadable=True)
 
 
 def validate(call: Call) -> None:
