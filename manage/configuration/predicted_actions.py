@@ -113,11 +113,6 @@ def placement_of(data: Document | bytes, resource: str, node: str = "") -> Expla
     return explain_placement(_outcome_of(data, complete=True).cluster, resource, node)
 
 
-def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
-    """Return the sentences of `placement_of`."""
-    return placement_of(data, resource, node).lines
-
-
 def inactive_reasons_of(data: Document | bytes, resources: list[str]) -> dict[str, InactiveReason]:
     """Return the reason why each of the given resources is not running."""
     return explain_inactive(_outcome_of(data, complete=True).cluster, resources) if resources else {}

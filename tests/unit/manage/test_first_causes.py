@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from manage.configuration.predicted_actions import explanation_of, inactive_reasons_of
+from manage.configuration.predicted_actions import inactive_reasons_of, placement_of
 from manage.status.health import findings
 from manage.status.health_finding import WRONG, Finding
 from manage.status.service_status import read_status_with_services
@@ -58,7 +58,7 @@ def test_a_stop_by_an_administrator_is_the_one_cause(needed: str, name: str) -> 
     assert (finding.code, finding.resources) == ("resources.not-running", GIT_MEMBERS)
     assert (finding.facts["depends_on"], finding.remedy.command) == (name, f"crm resource start {name}")
     for asked in ("git", *GIT_MEMBERS):
-        lines = explanation_of(data, asked)
+        lines = placement_of(data, asked).lines
         assert lines[0] == f"{asked} is stopped because it depends {cause}."
         assert [each for each in lines if "To change it" in each and "not-here" not in each] == [
             f"  To change it: Start {name}: run 'crm resource start {name}'"
@@ -70,7 +70,7 @@ def test_a_stopped_group_member_explains_the_later_members() -> None:
     (finding,) = problems(data)
     assert finding.text == "runner is not running: it depends on gitea, which an administrator stopped"
     assert finding.remedy.command == "crm resource start gitea"
-    assert explanation_of(data, "runner", "n2")[:2] == [
+    assert placement_of(data, "runner", "n2").lines[:2] == [
         "runner is not on n2 because it depends on gitea, which an administrator stopped.",
         "  To change it: Start gitea: run 'crm resource start gitea'",
     ]
@@ -94,7 +94,7 @@ def test_a_chain_of_dependencies_ends_at_the_ban(tie: str) -> None:
     (finding,) = problems(data)
     assert finding.resources[0] == "disk"
     assert set(finding.resources) == {"disk", "nfsd", "ci", *GIT_MEMBERS}
-    answer, advice = explanation_of(data, "ci")[:2]
+    answer, advice = placement_of(data, "ci").lines[:2]
     assert answer.startswith("ci is stopped because it depends on nfs (constraints late, tie), which cannot run: ")
     assert "cli-ban-nfs-on-n2" in answer
     assert advice.endswith("run 'crm resource clear nfs'")
@@ -124,4 +124,4 @@ def test_a_colocation_loop_ends() -> None:
     text += "colocation ab INFINITY a b\ncolocation ba INFINITY b a\n"
     data = cib(text + "location l1 a -INFINITY n1\nlocation l2 a -INFINITY n2")
     assert {name for each in problems(data) for name in each.resources} == {"a", "b"}
-    assert all(f"depends on {name}" not in explanation_of(data, name)[0] for name in "ab")
+    assert all(f"depends on {name}" not in placement_of(data, name).lines[0] for name in "ab")

@@ -10,7 +10,7 @@ from lxml import etree
 from crmsh.tools.crm_resource import main as crm_resource
 from crmsh.tools.crm_simulate import main as crm_simulate
 from manage.common.xml_result import XmlTag
-from manage.configuration.predicted_actions import explanation_of, plan_of
+from manage.configuration.predicted_actions import placement_of, plan_of
 from manage.configuration.verify import verify_cib
 from manage.status.display_options import ShowOptions
 from manage.status.health import findings
@@ -65,7 +65,7 @@ def test_health_reports_each_unsupported_resource_once_as_a_risk() -> None:
 
 def test_plans_and_explanations_match_cluster_behaviour() -> None:
     assert plan_of(CIB.encode()) == ["will start vm on n1", *(f"note: {note}" for note in NOTES)]
-    why = explanation_of(CIB.encode(), "job")[0]
+    why = placement_of(CIB.encode(), "job").lines[0]
     assert why == "job is stopped because Pacekeeper does not support the resource class upstart."
 
 
