@@ -9,13 +9,11 @@ from pathlib import Path
 from crmd.remote_access.credential_files import CA, CA_KEY
 from crmd.remote_access.remote_node_certificates import DIRECTORY, MEMBER
 from host.joining.messages import Finding
-from ipc import exit_codes
 from ipc.files.permissions import make_directory
 from ipc.system.node_name import local_node_name
-from manage.actions.remote_node_certificates import provide_authority
+from manage.actions.remote_node_certificates import provide_authority, read_file
 from manage.actions.run_on_nodes import command_error_text, put_file, run_on
 from manage.common.atomic_files import write_atomically
-from manage.common.error_conversion import file_errors_as_failure
 
 _FILES = {CA_KEY: 0o600, CA: 0o644, MEMBER: 0o600}
 """The files and their modes, in the order of writing. A node that has the last file has all of them."""
@@ -41,7 +39,7 @@ def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding
     if in_use:  # Never overwrite a different CA, which may be the one that the remote nodes trust.
         others = [ran.node for ran in run_on(others, _show(directory, CA), _TIMEOUT_S) if ran.code == _ABSENT]
     for name, mode in _FILES.items():
-        given = put_file(others, str(directory / name), _read(directory / name), mode, _TIMEOUT_S)
+        given = put_file(others, str(directory / name), read_file(directory / name), mode, _TIMEOUT_S)
         others = [ran.node for ran in given if not ran.code]
     return list(compare(config, members))
 
@@ -81,7 +79,7 @@ def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
     if not (directory / MEMBER).exists():
         yield Finding(f"{here} has no certificate for remote nodes", _copy_advice(directory, here))
         return
-    own = _read(directory / CA).decode(errors="replace")
+    own = read_file(directory / CA).decode(errors="replace")
     for ran in run_on(_others(members), _show(directory, CA), _TIMEOUT_S):
         if ran.code == _ABSENT:
             yield Finding(f"{ran.node} has no certificate for remote nodes", _copy_advice(directory, ran.node))
@@ -110,8 +108,3 @@ def _others(members: Sequence[str]) -> list[str]:
 
 def _show(directory: Path, name: str) -> list[str]:
     return ["sh", "-c", _SHOW, "sh", str(directory), name]
-
-
-def _read(path: Path) -> bytes:
-    with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read", path):
-        return path.read_bytes()

@@ -42,7 +42,7 @@ def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
     """Issue a certificate for a remote node. Return its files by name and its fingerprint. Raises Failure."""
     directory = config / DIRECTORY
     own = _signed(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
-    newest, end, _ = _read(directory / CA).partition(_END)
+    newest, end, _ = read_file(directory / CA).partition(_END)
     return {CA: newest + end, MACHINE: own}, fingerprint(own)
 
 
@@ -54,17 +54,18 @@ def create_replacement_ca(config: Path) -> tuple[str, dict[str, bytes]]:
     """
     ca, key = make_ca(_ORGANISATION)
     member = issue(ca, key, "member", server=False)
-    return ca.decode(), {CA_KEY: key, CA: ca + _read(config / DIRECTORY / CA), MEMBER: member}
+    return ca.decode(), {CA_KEY: key, CA: ca + read_file(config / DIRECTORY / CA), MEMBER: member}
 
 
 def _signed(directory: Path, name: str, *, server: bool) -> bytes:
     try:
-        return issue(_read(directory / CA), _read(directory / CA_KEY), name, server=server)
+        return issue(read_file(directory / CA), read_file(directory / CA_KEY), name, server=server)
     except InvalidCertificate as error:
         text = f"cannot sign a certificate with {directory / CA_KEY} ({error}): copy {directory} from another node"
         raise Failure(exit_codes.CONFIG, text) from None
 
 
-def _read(path: Path) -> bytes:
+def read_file(path: Path) -> bytes:
+    """Return the content of a certificate or key file. Raises Failure."""
     with file_errors_as_failure(exit_codes.IO_ERROR, "cannot read", path):
         return path.read_bytes()

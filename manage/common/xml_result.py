@@ -22,7 +22,9 @@ class XmlTag:
         self.raw = ""
         """Text to write unescaped, in a CDATA section."""
         self.attributes = {
-            key.rstrip("_").replace("__", "-"): _value(value) for key, value in attributes.items() if value is not None
+            key.rstrip("_").replace("__", "-"): attribute_text(value)
+            for key, value in attributes.items()
+            if value is not None
         }
         self.below: list[XmlTag] = []
 
@@ -46,7 +48,8 @@ class XmlTag:
         return [f"{pad}<{head}>", *inner, f"{pad}</{self.name}>"]
 
 
-def _value(value: object) -> str:
+def attribute_text(value: object) -> str:
+    """Format an attribute's value. Booleans are written in lower case."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 

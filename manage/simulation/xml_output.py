@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import format_score
-from manage.common.xml_result import XmlTag
+from manage.common.xml_result import XmlTag, attribute_text
 from manage.simulation.attributes_and_failures import Details
 from manage.simulation.injected_events import Injections, Modification, NodeModified, ResultInjected, TicketModified
 from manage.simulation.transition_summary import ResourceChange, TransitionSummary
@@ -139,8 +139,4 @@ def _resource_change(tag: XmlTag, change: ResourceChange) -> None:
         values["node"] = origin if origin is not None else destination
     values["reason"] = change.reason
     values["blocked"] = True if change.blocked else None
-    below.attributes.update({name: _text(value) for name, value in values.items() if value is not None})
-
-
-def _text(value: object) -> str:
-    return str(value).lower() if isinstance(value, bool) else str(value)
+    below.attributes.update({name: attribute_text(value) for name, value in values.items() if value is not None})
