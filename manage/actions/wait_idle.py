@@ -12,7 +12,7 @@ from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend
-from manage.configuration.predicted_actions import steps_of
+from manage.configuration.predicted_actions import certain_steps_of, steps_of
 from manage.status.model import FailureView
 from manage.status.operation_text import failure_line
 from manage.status.reader import read_status
@@ -34,7 +34,7 @@ class PendingActions(Struct, frozen=True):
     @property
     def text(self) -> str:
         """The progress message."""
-        return f"still planned after {self.after_s:.0f} s: {', '.join(self.plans)}"
+        return f"after {self.after_s:.0f} s: {', '.join(self.plans)}"
 
 
 class OperationFailed(Struct, frozen=True):
@@ -67,7 +67,7 @@ def wait_until_idle(
         looked = time.monotonic()
         if before is None:
             before = {failure_line(failure) for failure in _failures(backend)}
-        doing = tuple(plans_of(backend.parsed()))
+        doing = tuple(certain_steps_of(backend.parsed()))
         if doing and doing != reported:
             on_progress(PendingActions(time.monotonic() - begun, doing))
             reported = doing

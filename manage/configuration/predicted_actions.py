@@ -7,6 +7,7 @@ import time
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
 from cib.tree.xml import clone
+from cib.values.attribute_names import base_name
 from manage.simulation.cleared_failures import clear_failures, failures_to_clear
 from manage.simulation.inactive_resources import InactiveReason, explain_inactive
 from manage.simulation.json_output import PlannedOperation, Prediction, prediction
@@ -28,6 +29,19 @@ def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
 def steps_of(data: Document | bytes) -> list[PlannedStep]:
     """Return the resource changes, such as starts and moves, that the scheduler plans for the CIB in `data`."""
     return _steps(_outcomes_of(data))
+
+
+def certain_steps_of(data: Document | bytes) -> list[str]:
+    """Describe the planned steps. A resource that awaits a probe may be running, so only its probe is certain."""
+    outcomes = _outcomes_of(data)
+    actions = (action for synapse in outcomes[0].graph.synapses for action in synapse.actions)
+    unknown = {
+        base_name(each.resource.id) for each in actions if each.resource and each.task_key.endswith("_monitor_0")
+    }
+    texts = (
+        f"probe {name}" if (name := base_name(each.subject)) in unknown else each.text for each in _steps(outcomes)
+    )
+    return list(dict.fromkeys(texts))
 
 
 def _outcomes_of(data: Document | bytes) -> list[Outcome]:
