@@ -23,9 +23,9 @@ KEEP = "--keep"
 
 
 def _check_repeated(session: ShellSession, copy: WorkingCopy, words: list[str]) -> None:
-    """Reject the nodes and lifetimes that a later argument overrides."""
-    last = {_is_lifetime(copy, word): word for word in words if word not in FORCE_WORDS}
-    reject_stray(session, words, (*FORCE_WORDS, *last.values()))
+    """Reject a second node or lifetime."""
+    first = {_is_lifetime(copy, word): word for word in reversed(words) if word not in FORCE_WORDS}
+    reject_stray(session, words, (*FORCE_WORDS, *first.values()))
 
 
 def _parse_move_arguments(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
