@@ -193,10 +193,7 @@ def run(tool: Tool, argv: list[str] | None, body: Callable[[ToolCall], int]) -> 
     `body` writes the output and returns the exit code, or raises UsageError, Failure, CibError or ClientError.
     """
     arguments = sys.argv[1:] if argv is None else argv
-    for name in ("stdout", "stderr"):
-        if getattr(sys, name) is None:
-            # The caller closed this stream, so discard the output.
-            setattr(sys, name, open("/dev/null", "w", encoding="utf-8"))  # noqa: SIM115 - stays open until exit
+    replace_closed_streams()
     try:
         given = parse(tool.options, arguments)
     except UsageError as error:
@@ -369,6 +366,13 @@ def unexpected_arguments(words: list[str]) -> UsageError:
     """Return the usage error for unexpected positional arguments."""
     listed = "\n".join(f"[{place} of {len(words)}] {word}" for place, word in enumerate(words, 1))
     return UsageError(f"non-option ARGV-elements:\n{listed}")
+
+
+def replace_closed_streams() -> None:
+    """Discard the output to a standard stream that the caller has closed."""
+    for name in ("stdout", "stderr"):
+        if getattr(sys, name) is None:
+            setattr(sys, name, open("/dev/null", "w", encoding="utf-8"))  # noqa: SIM115 - stays open until exit
 
 
 def _discard_output(code: int) -> int:

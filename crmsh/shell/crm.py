@@ -12,7 +12,7 @@ from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.preferences import EDIT_PREFIX, canonical_name, checked, directory, distrusted, edit_directory
 from crmsh.invocation.preferences import load as load_preferences
 from crmsh.invocation.shadow_copies import shadow_path
-from crmsh.invocation.tool_runner import INTERRUPTED
+from crmsh.invocation.tool_runner import INTERRUPTED, replace_closed_streams
 from crmsh.levels.framework.command_framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.framework.command_lookup import find
 from crmsh.levels.framework.dispatch import leave_all, run_line
@@ -87,6 +87,7 @@ def main(argv: list[str] | None = None) -> int:
     `query` has further exit codes.
     """
     arguments = sys.argv[1:] if argv is None else argv
+    replace_closed_streams()
     own, words = _split(arguments)
     try:
         given = parse(OPTIONS, own)

@@ -545,3 +545,9 @@ def test_a_file_of_commands_may_begin_with_a_byte_order_mark(cib: Path, tmp_path
     script.write_bytes(b"\xef\xbb\xbfconfigure\r\nshow db\r\n")
     assert crm.main(["-f", str(script)]) == 0
     assert capsys.readouterr().out == "primitive db Dummy\n"
+
+
+def test_the_shell_runs_with_a_closed_standard_output(monkeypatch) -> None:
+    monkeypatch.setattr("sys.stdout", None)
+    assert crm.main(["help", "quit"]) == 0
+    sys.stdout.close()
