@@ -4,21 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
+from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS, RECOVERY_POLICY
 from cib.document import Document
 from cib.values.validation_reports import Report
 from crmd.messages import Divergence
 from host.health.database_replication import about_replication
 from host.health.failover.findings import about_failover
 from host.health.failover.readiness import Observed, assess_failover
-from host.health.recovery_policy import about_recovery_policy
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
 from manage.configuration.monitors_check import check_monitors, unmonitored
+from manage.configuration.sections import resource_default_names
 from manage.simulation.inactive_resources import InactiveReason
 from manage.status.background_health_results import A_FILE, LiveResults
 from manage.status.health import findings
-from manage.status.health_finding import REMEMBERED_S, RISK, Finding
+from manage.status.health_finding import REMEMBERED_S, RISK, WELL, Finding
 from manage.status.model import ClusterStatus
 from manage.status.state_owners import with_owner_advice
 from pengine.working_set.cluster_model import Cluster
@@ -67,3 +68,21 @@ def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]
     for each in kept:
         if now - each.kept_at < REMEMBERED_S and not each.is_empty and not each.edit:
             yield Finding.of(RISK, "configuration.diverged", summary, each.reason, remedy=advice, last=each.kept_at)
+
+
+def about_recovery_policy(document: Document) -> Iterator[Finding]:
+    """Yield the command that adds the missing defaults. This is only advice, so the check passes."""
+    configuration = document.root.find("configuration")
+    if configuration is None or configuration.find("resources/*") is None:
+        return
+    present = resource_default_names(configuration)
+    if missing := tuple(name for name in RECOVERY_POLICY if name not in present):
+        settings = (f"{name}={value}" for name, value in INITIAL_RESOURCE_DEFAULTS.items() if name not in present)
+        instruction = "Move services that keep crashing, and retry those that failed everywhere"
+        yield Finding.of(
+            WELL,
+            "configuration.no-recovery-policy",
+            f"the optional recovery policy is not enabled (rsc_defaults has no {' or '.join(missing)})",
+            remedy=advise(instruction, "crm configure rsc_defaults", *settings),
+            facts={"missing": missing},
+        )

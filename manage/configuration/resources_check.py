@@ -5,17 +5,20 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
+from cib.checking.ordering_loops import started_before
+from cib.configuration import remote_nodes
+from cib.tree.xml import Element
 from cib.values.validation_reports import Report
 from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend
 from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
 from manage.configuration.bundle_image_check import check_images
 from manage.configuration.monitors_check import check_monitors
-from manage.configuration.remote_ordering_check import check_remote_ordering
 from manage.configuration.sections import configuration_in, primitives
 from manage.configuration.values_check import check_values
 from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
+from manage.status.queries import active_nodes
 
 if TYPE_CHECKING:
     from manage.configuration import node_addresses, sbd_device_check
@@ -68,3 +71,27 @@ def missing_monitors(copy: WorkingCopy, *, whole: bool) -> list[Report]:
     """Warn about resources without a monitor: all of them if `whole` is set, and otherwise the new ones."""
     old = set() if whole else set(primitives(configuration_in(copy.base)))
     return [report for report in check_monitors(copy.document) if report.id not in old]
+
+
+def check_remote_ordering(copy: WorkingCopy) -> list[Report]:
+    """Return an error for each such ordering that the working copy adds, whether direct or indirect."""
+    machines = set(remote_nodes(copy.document))
+    if not machines:
+        return []
+    reports = []
+    for name, node in sorted(_orderings(copy.cib, machines) - _orderings(copy.base, machines)):
+        if node in active_nodes(copy.base, name):
+            text = (
+                f"the connection is ordered after '{name}', which runs on this remote node, so neither could be "
+                f"stopped or moved. Run 'crm -w resource ban {name} {node}' first"
+            )
+            reports.append(Report("remote.order", "error", text, "primitive", node))
+    return reports
+
+
+def _orderings(cib: Element, connections: set[str]) -> set[tuple[str, str]]:
+    """Return (resource, connection) for each resource that is ordered before one of the connections."""
+    resources, constraints, tags = (cib.find(f"configuration/{name}") for name in ("resources", "constraints", "tags"))
+    if resources is None or constraints is None:
+        return set()
+    return started_before(resources, constraints, tags, connections)

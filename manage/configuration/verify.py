@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.checks import check
+from cib.configuration import cluster_options
 from cib.document import Document
 from cib.errors import ParseError
 from cib.schema import validate
 from cib.tree.source_positions import located
 from cib.tree.xml import Element, find_by_id, tag_of
-from cib.values.scalars import INFINITY, is_false, score_or
+from cib.values.scalars import INFINITY, is_false, is_true, score_or
 from cib.values.validation_reports import Report, Severity
 from ipc.version import NAME
 from manage.configuration.attribute_precedence import check_overridden
 from manage.configuration.fencing_check import check_fencing
-from manage.configuration.live_migration_check import check_migration
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.resource_references import constraints_of, matches, references_of, tag_and_template_members
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
@@ -133,3 +133,23 @@ def _report(severity: Severity, text: str, constraint: Element) -> Report:
     identifier = constraint.get("id", "")
     text = f"this constraint is ignored: {text}: run 'crm configure edit {identifier}'"
     return Report(VOID, severity, text, tag_of(constraint), identifier, constraint.sourceline or 0)
+
+
+_TEXT = (
+    "allow-migrate is enabled, but fencing is disabled. A migration can complete after its source node is lost, and "
+    "the resource can then run on two nodes. Enable fencing, or set allow-migrate=false"
+)
+
+
+def check_migration(document: Document) -> Iterator[Report]:
+    """Yield a warning for each resource, template or set of defaults that enables live migration without fencing."""
+    if cluster_options(document).stonith_enabled:
+        return
+    for holder in document.root.iterfind("configuration//*[meta_attributes]"):
+        if (holder.get("provider"), holder.get("type")) == ("pacemaker", "remote"):
+            continue  # a remote node accepts only one connection at a time
+        for pair in holder.iterfind("meta_attributes/nvpair[@name='allow-migrate']"):
+            if is_true(pair.get("value")):
+                named = holder if holder.get("id") else pair
+                line = pair.sourceline or 0
+                yield Report("fencing.migration", "warning", _TEXT, tag_of(named), named.get("id", ""), line)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -13,14 +14,23 @@ from manage.configuration.virtual_ip_check import virtual_ips
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.keepalived import notify_scripts
 from manage.importers.keepalived.files_per_node import settings_by_node
-from manage.importers.keepalived.master_detection import activity_tests
 from manage.importers.keepalived.placement import Placement, is_sticky
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed
 from manage.importers.keepalived.resources import members
+from manage.importers.keepalived.settings import Instance
 from manage.importers.keepalived.unsupported_keywords import NO_VRRP
 from manage.importers.keepalived.virtual_servers import VirtualServers
 from manage.importers.keepalived.vrrp_groups import Service, services
-from manage.importers.proposal import MigratedService, NotImported, Place, PreviewNote, Proposal, Source, Verdict
+from manage.importers.proposal import (
+    ActivityTests,
+    MigratedService,
+    NotImported,
+    Place,
+    PreviewNote,
+    Proposal,
+    Source,
+    Verdict,
+)
 
 _TYPICAL = re.compile(
     rb"\b(vrrp_(instance|script|sync_group)|virtual_server|global_defs)\b|(?m:^[ \t]*include[rmwba]?[ \t])"
@@ -155,3 +165,13 @@ def _handle_fencing_and_quorum(copy: WorkingCopy, objects: ResourceBuilder) -> N
             "risk of split brain, run 'crm configure property no-quorum-policy=ignore'"
         )
         objects.note(Verdict.DIFFERS, None, text)
+
+
+def activity_tests(instance: Instance) -> ActivityTests:
+    """Return the tests for one node. keepalived logs each state that it enters, but logs no state when it stops."""
+    entering = shlex.quote(f"({instance.name}) Entering ")
+    states = f"journalctl --boot --output=cat --unit=keepalived.service | grep -aF {entering}"
+    is_active = "false"
+    for address in instance.addresses[:1]:  # LVS real servers keep the virtual IP on lo, whose index is 1.
+        is_active = f"ip -oneline address show to {address.ip} | grep -qv '^1:'"
+    return ActivityTests(is_active, f"{states} | tail -n 1 | grep -q 'Entering MASTER'", states)
