@@ -13,12 +13,12 @@ from collections import deque
 from collections.abc import Iterator
 from functools import partial
 
-from crmd.daemon.event_loop import boottime_ms
 from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import ExecutorConnected, FromExecutor, ToExecutor
 from crmd.remote_access.remote_node_certificates import machine_context
 from crmd.remote_messages import Inspect, Secrets, ToolBytes, Trust
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.boot_clock import boot_clock
 from lrmd.messages import (
     Accepted,
     AgentTraits,
@@ -107,7 +107,7 @@ class LightMachine:
     def _handle(self, event: Event) -> None:
         events = deque([event])
         while events:
-            for effect in self._core.handle(events.popleft(), boottime_ms()):
+            for effect in self._core.handle(events.popleft(), boot_clock()):
                 match effect:
                     case ToMember(link, message) if link in self._links:
                         self._links[link].send(message)

@@ -31,12 +31,13 @@ from heartbeat.daemon.orphaned_resources import POLL_MS, OrphanedResources
 from heartbeat.network.interfaces import SocketAddress, socket_address
 from heartbeat.network.link_sender import open_send_socket
 from heartbeat.packets import Remains
-from heartbeat.realtime_scheduling import become_realtime, boot_clock
+from heartbeat.realtime_scheduling import become_realtime
 from ipc.files.directory_writer import DirectoryWriter
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.log_file import LogFile, log_line
 from ipc.log.record import Level, Note
 from ipc.log.rotation import follow_rotation
+from ipc.system.boot_clock import boot_clock
 
 _OUTPUT = LogFile()
 

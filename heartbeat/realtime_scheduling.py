@@ -1,23 +1,16 @@
-"""Memory locking and real-time scheduling, which keep heartbeats on time, and the daemon's clocks."""
+"""Memory locking and real-time scheduling, which keep heartbeats on time."""
 
 import ctypes
 import os
 import resource
-import time
 
 from ipc.log.record import Note
-from ipc.time_units import Milliseconds
 
 PRIORITY_DEFAULT = 10
 
 _MCL_CURRENT, _MCL_FUTURE, _MCL_ONFAULT = 1, 2, 4
 _M_MMAP_THRESHOLD = -3
 _LARGE_BLOCK_BYTES = 256 * 1024
-
-
-def boot_clock() -> Milliseconds:
-    """Return CLOCK_BOOTTIME in milliseconds. This clock is monotonic and includes time spent suspended."""
-    return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
 def starved_ms(pid: int) -> int:

@@ -20,10 +20,10 @@ from ipc.log.record import Note
 from ipc.log.rotation import reopen_output
 from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
+from ipc.system.boot_clock import boot_clock
 from ipc.system.node_name import local_node_name
 from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
 from ipc.system.waiting import wait_for
-from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
 from lrmd.action_types import RELOAD_SERVICE, RELOADS, STONITH
@@ -222,7 +222,7 @@ class ExecutorDaemon:
         self._handling = True
         try:
             while self._queue:
-                for effect in self._core.handle(self._queue.popleft(), boottime()):
+                for effect in self._core.handle(self._queue.popleft(), boot_clock()):
                     self._perform(effect)
         finally:
             self._handling = False
@@ -572,12 +572,12 @@ class ExecutorDaemon:
 
     def _set_timer(self, effect: SetTimer) -> None:
         self._cancel_timer(effect.name)
-        delay_s = max(0, effect.at - boottime()) / 1000
+        delay_s = max(0, effect.at - boot_clock()) / 1000
         loop = asyncio.get_running_loop()
         self._timers[effect.name] = loop.call_later(delay_s, self._timer_fired, effect)
 
     def _timer_fired(self, effect: SetTimer) -> None:
-        if boottime() < effect.at:
+        if boot_clock() < effect.at:
             self._set_timer(effect)  # the loop's clock rounds down
             return
         self._timers.pop(effect.name, None)
@@ -656,11 +656,6 @@ def _fetches_metadata(operation: Operation) -> bool:
     """
     is_device = operation.agent.standard == STONITH
     return _needs_traits(operation) and not operation.interval_ms and (not is_device or operation.action == "start")
-
-
-def boottime() -> Milliseconds:
-    """Return CLOCK_BOOTTIME in milliseconds, which includes time spent in suspend."""
-    return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
 def take_lock(directories: NodeDirectories) -> IO[str] | None:

@@ -17,7 +17,6 @@ from functools import partial
 from typing import Any, assert_never
 
 from crmd.daemon.cli_server_process import ToolsProcess
-from crmd.daemon.event_loop import boottime_ms
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import FromExecutor, ToExecutor
@@ -35,6 +34,7 @@ from ipc.log.log_file import LogFile
 from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, follow_rotation, reopen_output
 from ipc.node_options import action_limit, start_state
+from ipc.system.boot_clock import boot_clock
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
 from remoted.cli_request_relay import ToolRelay
@@ -148,7 +148,7 @@ class RemoteDaemon:
             self._secrets.reported(event.message)
         elif isinstance(event, LifeBegan):
             self._secrets.clear()
-        for effect in self._core.handle(event, boottime_ms()):
+        for effect in self._core.handle(event, boot_clock()):
             self._perform(effect)
 
     def _perform(self, effect: Effect) -> None:
@@ -174,7 +174,7 @@ class RemoteDaemon:
                 self._executor.send(message)
             case SetTimer(name, at):
                 self._perform(CancelTimer(name))
-                self._timers[name] = self._loop.call_later((at - boottime_ms()) / 1000, self._post, TimerFired(name))
+                self._timers[name] = self._loop.call_later((at - boot_clock()) / 1000, self._post, TimerFired(name))
             case CancelTimer(name):
                 if name in self._timers:
                     self._timers.pop(name).cancel()
@@ -197,7 +197,7 @@ class RemoteDaemon:
             self._lease_is_saved = False
         self._executor.stop_at(lease.backstop_at)
         # 0 turns the watchdog off. Killing the daemon stops all resources, which only an expired lease justifies.
-        watchdog_ms = max(BACKSTOP_MS, lease.backstop_at - boottime_ms()) if lease.is_held else 0
+        watchdog_ms = max(BACKSTOP_MS, lease.backstop_at - boot_clock()) if lease.is_held else 0
         notify(self._systemd, f"WATCHDOG_USEC={watchdog_ms * 1000}\nWATCHDOG=1", wait=not lease.is_held)
 
     @property

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from crmd.daemon.event_loop import boottime_ms
 from heartbeat.realtime_scheduling import starved_ms
 from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS
 from ipc.pause_aware_timeout import PauseAwareTimeout
+from ipc.system.boot_clock import boot_clock
 from lrmd.messages import Agents, ListAgents
 
 QUESTION = ListAgents(0, standard="none")
@@ -24,7 +24,7 @@ class HangWatch:
 
     def __init__(self, pid: int) -> None:
         self._pid = pid
-        self._patience = PauseAwareTimeout("", ATTACH_MS, boottime_ms())
+        self._patience = PauseAwareTimeout("", ATTACH_MS, boot_clock())
         self._heard = False
 
     def record_activity(self) -> None:
@@ -33,11 +33,11 @@ class HangWatch:
 
     async def until_it_hangs(self, ask: Callable[[ListAgents], None]) -> None:
         """Wait until the executor stops responding. The callback `ask` is called periodically to request a response."""
-        step, starved = self._patience.step(boottime_ms()), starved_ms(self._pid)
+        step, starved = self._patience.step(boot_clock()), starved_ms(self._pid)
         while True:
             ask(QUESTION)
-            await asyncio.sleep((step.at - boottime_ms()) / 1000)
-            now, before, starved = boottime_ms(), starved, starved_ms(self._pid)
+            await asyncio.sleep((step.at - boot_clock()) / 1000)
+            now, before, starved = boot_clock(), starved, starved_ms(self._pid)
             if self._heard:
                 self._heard, self._patience = False, PauseAwareTimeout("", HANG_MS, now)
                 step = self._patience.step(now)

@@ -43,7 +43,7 @@ from crmd.daemon.cib_validation_thread import ValidationThread
 from crmd.daemon.cli_server_process import ToolsProcess
 from crmd.daemon.daily_fencing_check import CHECK_CLIENT, DailyFencingCheck
 from crmd.daemon.drill_rollback import UNDO_CLIENT, DrillUndo
-from crmd.daemon.event_loop import EventPump, boottime_ms
+from crmd.daemon.event_loop import EventPump
 from crmd.daemon.health_monitor import HealthMonitor
 from crmd.daemon.live_edit_monitor import EDITS_CLIENT, monitor_live_edits
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
@@ -112,6 +112,7 @@ from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
 from ipc.log.rotation import follow_rotation, reopen_output
 from ipc.size_limits import DOCUMENT_VARIABLE, limits_of
+from ipc.system.boot_clock import boot_clock
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
 from ipc.transport.framing import FrameTooLarge
@@ -656,7 +657,7 @@ def _watch_children_by_pidfd() -> None:
 
 
 def _make_core(place: ControllerContext, welcome: Welcome, last_transition: int) -> Controller:
-    store, now, limits = place.store, boottime_ms(), limits_of(os.environ)
+    store, now, limits = place.store, boot_clock(), limits_of(os.environ)
     cib_settings = ReplicaSettings(
         welcome.node, incarnation=now, configuration_max=limits.configuration, document_max=limits.document
     )

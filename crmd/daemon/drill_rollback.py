@@ -13,7 +13,6 @@ from cib.document import Document
 from cib.typed_views.status_view import transient_attributes
 from cib.values.attribute_names import SHUTDOWN
 from crmd import running_drill_record
-from crmd.daemon.event_loop import boottime_ms
 from crmd.dc.abandoned_drills import DrillObservation, DrillWatch, Undo
 from crmd.messages import (
     ApplyCib,
@@ -33,6 +32,7 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
+from ipc.system.boot_clock import boot_clock
 from lrmd.agent_environment import base_environment
 
 UNDO_CLIENT = -3
@@ -73,7 +73,7 @@ class DrillUndo:
         while True:
             await asyncio.sleep(POLL_S)
             seen = await self._observe()
-            for step in watch.check(seen, boottime_ms()):
+            for step in watch.check(seen, boot_clock()):
                 if isinstance(step, Note):
                     self._counted.log(step.event, step)
                 elif seen is not None:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from crmd.events import Effect, Event, FromExecutor, FromHeartbeat, Paused, WallClock
 from ipc.log.record import Note
+from ipc.system.boot_clock import boot_clock
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
@@ -20,11 +21,6 @@ WALL_STEP_MS = 500
 """The smallest step of the wall clock that is reported to the core."""
 _TICKS_PER_PAUSE = 4
 _TICK_S_MAX = 1.0
-
-
-def boottime_ms() -> Milliseconds:
-    """Return the monotonic time in milliseconds, including time spent in suspend."""
-    return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
 def wall_ms() -> int:
@@ -43,7 +39,7 @@ class EventPump:
         self,
         handle: Callable[[Event, Milliseconds], list[Effect]],
         perform: Callable[[Effect], None],
-        clock: Callable[[], Milliseconds] = boottime_ms,
+        clock: Callable[[], Milliseconds] = boot_clock,
         wall: Callable[[], int] = wall_ms,
         current_view: Callable[[], int] = lambda: 0,
     ) -> None:

@@ -50,7 +50,7 @@ from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.network.rejected_packets import Refusals
 from heartbeat.network.tcp_port_check import UnconnectedPeers, with_port_checks
 from heartbeat.network.tcp_streams import StreamHub, StreamLink
-from heartbeat.realtime_scheduling import PRIORITY_DEFAULT, become_realtime, boot_clock
+from heartbeat.realtime_scheduling import PRIORITY_DEFAULT, become_realtime
 from heartbeat.session.messages import CloseLink, SendSegment
 from heartbeat.supervision.child_processes import Children, CommandOf
 from heartbeat.supervision.events import (
@@ -68,6 +68,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.log_file import LogFile
 from ipc.log.record import Level, Note
 from ipc.log.rotation import reopen_output
+from ipc.system.boot_clock import boot_clock
 from ipc.system.reboot import reboot_machine
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired

@@ -37,11 +37,11 @@ from heartbeat.messages import LinkStatus, Member, Status
 from heartbeat.network.corosync_links import RingLinks
 from heartbeat.network.stack_mismatch_detection import OtherEnginePort
 from heartbeat.packets import Heartbeat, LastWord, OtherEngine
-from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.supervision.child_processes import CommandOf
 from ipc.log.record import Note
 from ipc.module_command import module_command
 from ipc.size_limits import limits_of
+from ipc.system.boot_clock import boot_clock
 from ipc.time_units import Milliseconds
 from ipc.transport.safe_decoding import from_msgpack, msgpack_decoder
 

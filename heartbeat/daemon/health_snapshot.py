@@ -9,7 +9,7 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.file_changes import Death, LinkNow, NodeSnapshot, RefusedSender
 from heartbeat.network.links import UdpLink
 from heartbeat.network.tcp_streams import StreamHub
-from heartbeat.realtime_scheduling import boot_clock
+from ipc.system.boot_clock import boot_clock
 from ipc.time_units import Milliseconds
 from ipc.version import VERSION
 

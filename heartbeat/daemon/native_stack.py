@@ -50,12 +50,12 @@ from heartbeat.packets import (
     SizeProbe,
     SizeReport,
 )
-from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.supervision.child_processes import CommandOf
 from heartbeat.tiebreak.arbiter_link import ArbiterLink
 from heartbeat.views.failure_detector import TIMER_PREFIX as DETECTOR_TIMERS
 from ipc.module_command import module_command
 from ipc.size_limits import limits_of
+from ipc.system.boot_clock import boot_clock
 from ipc.time_units import Milliseconds
 
 

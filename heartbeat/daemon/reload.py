@@ -42,9 +42,9 @@ from heartbeat.messages import STACK_NAMES
 from heartbeat.network.links import LinkError, LinkUnavailable, UdpLink, group_links, locate, open_link
 from heartbeat.network.name_lookup import FULL_WAIT_S, Lookups, resolved, start_lookups, wait_for_all
 from heartbeat.preflight_checks import CheckedFiles, check_files, is_waiting
-from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.atomic_write import replace_file
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.boot_clock import boot_clock
 from ipc.text.config_file_errors import Severity
 from ipc.time_units import Milliseconds
 

@@ -16,9 +16,9 @@ from heartbeat.daemon.watchdog import Watchdog, arm
 from heartbeat.file_changes import WatchdogNow
 from heartbeat.messaging_layer import MessagingLayer
 from heartbeat.protocol_timeouts import FEED_MS_MAX, feed_interval_ms
-from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.directory_writer import DirectoryWriter
 from ipc.log.record import Note
+from ipc.system.boot_clock import boot_clock
 from ipc.system.reboot import WATCHDOG_VARIABLE
 
 _FILE = "resets-itself"

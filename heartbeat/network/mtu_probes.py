@@ -13,8 +13,8 @@ from heartbeat.network.link_manager import LinkManager
 from heartbeat.network.link_mtu import HURRY, LinkSizes, round_ms
 from heartbeat.network.links import UdpLink
 from heartbeat.packets import SizeProbe, SizeReport
-from heartbeat.realtime_scheduling import boot_clock
 from ipc.log.record import Note
+from ipc.system.boot_clock import boot_clock
 from ipc.time_units import Milliseconds
 
 _PADDING_MIN = 256

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 
 from heartbeat.network.pings import Pings
-from heartbeat.realtime_scheduling import boot_clock
+from ipc.system.boot_clock import boot_clock
 
 
 class PingRounds:

@@ -20,12 +20,12 @@ from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.rejected_packets import Refusals
-from heartbeat.realtime_scheduling import boot_clock
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
 from ipc.files.descriptors import sync_directory
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note, render
+from ipc.system.boot_clock import boot_clock
 from ipc.text.config_file_errors import render as render_problem
 from ipc.transport.safe_decoding import from_json, msgpack_decoder
 from ipc.version import VERSION

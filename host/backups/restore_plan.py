@@ -28,6 +28,7 @@ from heartbeat.ip_addresses import canonical_address, is_ipv6, is_link_local, pa
 from host.backups import corosync_files, required_files
 from host.backups.archive import Backup, BackupOrigin, SavedFile
 from host.backups.corosync_files import Ring
+from host.corosync.node_list import is_address
 from host.joining.config_file_transfer import AUTHKEYS, HA_CF
 from host.joining.interface_matching import with_interface_names
 from host.joining.messages import Finding, Interface, Machine
@@ -213,8 +214,3 @@ def _link_is_ipv6(link: Link) -> bool | None:
     if isinstance(link, Ucast):
         return is_ipv6(link.address) if is_address(link.address) else link.only_ipv6 or None
     return isinstance(link, Mcast) and is_ipv6(link.group)
-
-
-def is_address(word: str) -> bool:
-    """Return whether a string is an IP address rather than a host name."""
-    return parsed(word) is not None

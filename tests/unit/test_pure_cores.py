@@ -15,6 +15,7 @@ OUTSIDE = {
     "asyncio", "fcntl", "logging", "multiprocessing", "os", "queue", "random", "select", "selectors", "shutil",
     "signal", "socket", "subprocess", "tempfile", "threading", "time",
 }  # fmt: skip
+PLUMBING = {"ipc.system.boot_clock", "ipc.system.programs", "ipc.system.waiting"}
 FILE_ACCESS = {"open", "read_text", "read_bytes", "text_or_empty", "write_text", "write_bytes", "mkdir", "unlink"}
 
 SHELLS = {
@@ -82,7 +83,7 @@ def reaches_outside(tree: ast.Module) -> Iterator[str]:
                 for name in names:
                     if name.name.partition(".")[0] in OUTSIDE:
                         yield f"{node.lineno}: imports {name.name}"
-            case ast.ImportFrom(module=str(module)) if module.partition(".")[0] in OUTSIDE:
+            case ast.ImportFrom(module=str(module)) if module.partition(".")[0] in OUTSIDE or module in PLUMBING:
                 yield f"{node.lineno}: imports from {module}"
             case ast.Call(func=ast.Name(id="open")):
                 yield f"{node.lineno}: opens a file"

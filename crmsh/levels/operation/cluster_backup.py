@@ -13,7 +13,7 @@ from crmsh.levels.setup import console_service
 from crmsh.levels.setup.setup_options import converted
 from heartbeat.config.ha_cf_values import node_name
 from host.backups import procedures
-from host.backups.restore_plan import is_address
+from host.corosync.node_list import is_address
 from host.joining.machine_setup import reject_on_remote_node
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories

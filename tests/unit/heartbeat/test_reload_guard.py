@@ -19,8 +19,8 @@ from heartbeat.events import DurableState
 from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.network.links import LastHeard, plan_links
 from heartbeat.preflight_checks import check_files
-from heartbeat.realtime_scheduling import boot_clock
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.boot_clock import boot_clock
 from tests.unit.heartbeat.test_cluster_wide_settings import member, told
 from tests.unit.heartbeat.test_daemon import free_port
 
