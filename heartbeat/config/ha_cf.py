@@ -169,10 +169,7 @@ class _Parser:
             return
         if not all(is_plain(word) for word in words):
             self.report(
-                "error",
-                number,
-                "the line contains an invalid character",
-                expected="printable characters in UTF-8",
+                "error", number, "the line contains an invalid character", expected="printable characters in UTF-8"
             )
             return
         name = words[0].lower().replace("-", "_")

@@ -22,13 +22,14 @@ import msgspec
 from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
 from cib.values.attribute_names import base_name
+from crmd.classic_import.unapplied_edit import unapplied_edit
 from crmd.client import ClientError
+from heartbeat.preflight_checks import next_boot_errors
 from host.health.cluster_directories import ALSO_REPORTED_BY_DAEMON, about_cluster_disks
 from host.health.failover.local_checks import check_local_node
 from host.health.failover.node_facts import NodeFacts, Scope
 from host.health.filesystem_checks import about_boot_mounts, about_disks
 from host.health.network_managers import about_network_managers
-from host.health.next_start import CANNOT_START, about_next_start
 from host.health.remote_node_port_check import about_port
 from host.health.sbd_delay_checks import about_local_delays
 from host.health.service_files.examination import hosts_entries
@@ -36,6 +37,7 @@ from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
 from ipc.access.secret_masking import MASK
 from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
 from ipc.system.programs import systemctl
 from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
@@ -448,3 +450,23 @@ def _runs(probe: Operation) -> bool:
         run_agent_locally(msgspec.structs.replace(probe, timeout_ms=min(probe.timeout_ms, MONITOR_MS_MAX))).code
         == Exit.OK
     )
+
+
+CANNOT_START = "surroundings.cannot-start"
+
+
+def about_next_start(directories: NodeDirectories, node: str) -> Iterator[Finding]:
+    """Report the errors that would keep this node from rejoining the cluster after a reboot."""
+    # A node with its own directories gets its name on the command line.
+    is_system_node = directories == NodeDirectories.from_environment({})
+    name = local_node_name(directories) if is_system_node else node
+    errors = next_boot_errors(directories, node)
+    if name.lower() != node.lower():
+        errors.insert(0, f"the node would start as {name}, because its host name or stored name has changed")
+    if errors:
+        summary = "the cluster software on {} would not start after a reboot"
+        way = advise("Correct the error before the node restarts or is fenced")
+        yield Finding.of(RISK, CANNOT_START, summary, "; ".join(errors), remedy=way)
+    if edit := unapplied_edit(directories):
+        summary = "haresources on {} has an unapplied change"
+        yield Finding.of(RISK, "surroundings.haresources-edited", summary, edit)
