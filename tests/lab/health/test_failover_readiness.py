@@ -96,13 +96,13 @@ def site():
 
 
 def problems(site):
-    """Return the `risk` and `wrong` lines of a health check that the load did not cut short."""
+    """Return the warnings and critical lines of a health check that the load did not cut short."""
     for _ in range(5):
         site.settle()
         output = site.ask("crm cluster health", "node1")
         if not re.search("could not be checked on|did not complete", output):
             break
-    return "\n".join(re.findall(r"^(?:risk|wrong) .*", output, re.MULTILINE))
+    return "\n".join(re.findall(r"^(?:WARNING|CRITICAL) .*", output, re.MULTILINE))
 
 
 def test_health_names_each_fault_of_the_passive_node(site):
