@@ -170,6 +170,8 @@ def _get(url: Url, headers: dict[str, str], deadline: float) -> tuple["HTTPRespo
                     body += received
         except (http.client.HTTPException, ValueError, OverflowError):
             raise PageError("the response is not valid HTTP") from None
+        finally:
+            response.close()
     return response, Page(response.status, body.decode("utf-8", "replace"))
 
 
