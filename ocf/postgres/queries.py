@@ -149,10 +149,9 @@ class SourceStatus(Struct, frozen=True):
     flushed: int
     checkpoint_timeline: int
     history: str
-    oldest_segment: str
-    """The name of the oldest WAL file, without its timeline."""
+    segments: list[str]
+    """The names of the WAL files."""
     segment_bytes: int
-    segments: int
     slots: list[str]
     is_supervised: bool
     """False while a server that was started by hand awaits confirmation. It may have been restored."""
@@ -160,16 +159,15 @@ class SourceStatus(Struct, frozen=True):
 
 _SOURCE_STATUS = f"""
     select system_identifier::text as system_id, timeline, pg_current_wal_flush_lsn() - '0/0' as flushed,
-        timeline_id as checkpoint_timeline, oldest_segment, segments, bytes_per_wal_segment as segment_bytes,
+        timeline_id as checkpoint_timeline, bytes_per_wal_segment as segment_bytes,
+        array(select name from pg_ls_dir('pg_wal', true, false) as name where name ~ '^[0-9A-F]{{24}}$') as segments,
         coalesce(encode(pg_read_binary_file('pg_wal/' || upper(lpad(to_hex(timeline), 8, '0')) || '.history',
             0, 10000000, true), 'escape'), '') as history,
         array(select slot_name from pg_replication_slots where {_OWN_SLOTS} and not active) as slots,
         pg_stat_file('pacekeeper_unsupervised', true) is null
             and encode(pg_read_binary_file('postmaster.opts'), 'escape')
                 ~ '"data_directory=|/pacekeeper.conf"' as is_supervised
-    from pg_control_system(), pg_control_checkpoint(), pg_control_init(), (select {_TIMELINE} as timeline) as own,
-        (select min(substr(name, 9) collate "C") as oldest_segment, count(*) as segments
-            from pg_ls_dir('pg_wal', true, false) as name where name ~ '^[0-9A-F]{{24}}$') as files"""
+    from pg_control_system(), pg_control_checkpoint(), pg_control_init(), (select {_TIMELINE} as timeline) as own"""
 
 
 class Queries:

@@ -1,6 +1,7 @@
 """Decides whether a standby can follow the primary, or needs a rewind or a clone."""
 
 from enum import Enum, auto
+from itertools import pairwise
 
 from msgspec import Struct
 
@@ -47,6 +48,20 @@ def shared_end(own: Wal, primary: Wal) -> Position | None:
     if len(path) <= depth or path[:depth] != own.history or path[depth].timeline != own.end.timeline:
         return None
     return min(own.end, path[depth])
+
+
+def can_send_wal(primary: Wal, segments: list[str], segment_bytes: int, start: Position) -> bool:
+    """Return whether the primary's WAL files are enough for a standby at `start`.
+
+    PostgreSQL sends the last file of a timeline from the next timeline's copy. If archiving is on, a second promotion
+    within that file renames the copy to `.partial`.
+    """
+    files = {Position(int(name[:8], 16), segment_start(name, segment_bytes)) for name in segments}
+    return any(each.lsn <= start.lsn for each in files) and all(
+        Position(successor.timeline, end.lsn - end.lsn % segment_bytes) in files
+        for end, successor in pairwise((*primary.history, primary.end))
+        if start < end
+    )
 
 
 def choose_repair(

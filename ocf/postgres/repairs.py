@@ -78,7 +78,7 @@ def start_copy(
     if source.checkpoint_timeline != source.timeline or slot not in source.slots:
         instance.notes.append(f"waiting for a checkpoint and a replication slot on {record.primary}")
         return None
-    wal_bytes = (source.segments + len(kept_wal)) * source.segment_bytes
+    wal_bytes = (len(source.segments) + len(kept_wal)) * source.segment_bytes
     try:
         size = instance.queries.source_bytes(host) if kind is State.CLONING else wal_bytes
     except QueryError as error:

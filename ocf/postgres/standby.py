@@ -13,10 +13,10 @@ from ocf.postgres.records import Position, Record, Report, State
 from ocf.postgres.repair_rules import (
     Repair,
     Wal,
+    can_send_wal,
     choose_repair,
     parse_history,
     segment_before,
-    segment_start,
     shared_end,
 )
 from ocf.processes import process
@@ -222,7 +222,7 @@ def _follow(instance: Instance, record: Record, status: StandbyStatus) -> Report
         primary,
         record,
         lineage=data.lineage() or 0,
-        lacks_wal=_lacks_wal(instance, source, status.replayed),
+        lacks_wal=_lacks_wal(instance, source, primary, own.end),
         failed_rewinds=memory.rewinds,
         is_unsupervised=data.is_marked(),
         has_same_wal=has_same_wal,
@@ -275,17 +275,17 @@ def _check_startup(instance: Instance, record: Record | None) -> Report:
     if record is None:
         return Report(State.EMPTY)
     source = repairs.query_source(instance, record)
-    if source and waited_s >= _STALLED_SEGMENT_S and segment[8:] < source.oldest_segment:
+    if source and waited_s >= _STALLED_SEGMENT_S and all(segment[8:] < each[8:] for each in source.segments):
         instance.stop_server()
         instance.jobs.conclude_rewind(succeeded=False)
     return Report(State.STARTING)
 
 
-def _lacks_wal(instance: Instance, source: SourceStatus, lsn: int) -> bool:
-    if lsn >= segment_start(source.oldest_segment, source.segment_bytes):
+def _lacks_wal(instance: Instance, source: SourceStatus, primary: Wal, end: Position) -> bool:
+    if can_send_wal(primary, source.segments, source.segment_bytes, end):
         return False
     instance.notes.append("the primary has removed WAL that this standby needs")
-    return _unchanged_s(instance, "lsn", str(lsn)) >= _STALLED_S
+    return _unchanged_s(instance, "lsn", str(end.lsn)) >= _STALLED_S
 
 
 def _unchanged_s(instance: Instance, measure: str, value: str) -> float:

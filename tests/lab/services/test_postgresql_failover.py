@@ -8,7 +8,8 @@ from contextlib import closing, contextmanager
 import pytest
 
 from lab.namespaces.lab import boottime
-from lab.postgresql.cluster import Database, cluster, missing
+from lab.postgresql import debian
+from lab.postgresql.cluster import IN_SYNC_SCORE, RESOURCE, Database, cluster, missing
 from lab.postgresql.machines import Firewall, restore_snapshot, send_signal, take_snapshot
 from lab.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
@@ -215,3 +216,31 @@ def test_a_primary_that_keeps_crashing_fails_over_and_returns_as_a_standby():
             primary = database.wait_until_redundant()
 
         assert (primary, fenced(lab)) == ("node2", [])
+
+
+@pytest.mark.long(seconds=110, watches=WATCHED)
+def test_a_standby_that_missed_two_failovers_in_one_wal_file_replicates_again():
+    """With archiving, the second promotion renames the file from which the primary would send the first timeline."""
+    with cluster(3) as lab, closing(Database(lab)) as database:
+        debian.adopt(database)
+        assert database.wait_until_redundant() == "node1"
+        inode = data_directory_inode(database, "node3")
+        lab["node1"].run(["crm", "--wait", "node", "standby", "node3"])
+        for lost, successor in (("node1", "node2"), ("node2", "node1")):
+            wait_until_promotable(database, successor)
+            lab.power_cut(lost)
+            lab.wait_for(f"{successor} is the primary", lambda name=successor: database.clients.primary() == name, 120)
+
+        lab["node1"].run(["crm", "node", "online", "node3"])
+        assert database.wait_until_redundant(120) == "node1"
+        assert data_directory_inode(database, "node3") != inode
+        assert database.violations() == []
+
+
+def wait_until_promotable(database, name):
+    query = ["crm_attribute", "-N", name, "-l", "reboot", "-n", f"master-{RESOURCE}", "-Gq"]
+
+    def has_score():
+        return database.lab["node3"].run(query, check=False).stdout.strip() == str(IN_SYNC_SCORE)
+
+    database.lab.wait_for(f"{name} can be promoted", has_score, 120)

@@ -7,7 +7,7 @@ from ocf.postgres import config_text, hba_text
 from ocf.postgres.hba_text import Block
 from ocf.postgres.promotion_rules import NEVER, OwnWal, after_unsupervised_run, judge
 from ocf.postgres.records import Position, Record, Report, State, parse_record, parse_report, slot_name
-from ocf.postgres.repair_rules import Repair, Wal, choose_repair, parse_history
+from ocf.postgres.repair_rules import Repair, Wal, can_send_wal, choose_repair, parse_history
 from ocf.postgres.sync_rules import Mode, Situation, Slot, is_confirmed, next_step, wait_set
 
 RECORD = Record(generation=4, system_id="7", primary="a", holders={"a": "x", "b": "y"}, floor=Position(2, 50))
@@ -78,6 +78,24 @@ def test_promotion_without_a_token(record, reports, reason):
 def test_repair(own, facts, expected):
     primary = Wal(parse_history("# note\n\n1\t0/28\tno recovery target specified\n"), Position(2, 90))
     assert choose_repair(own, primary, replace(RECORD, lineage=1, forced_from=1), **{"lineage": 1} | facts) is expected
+
+
+@pytest.mark.parametrize(
+    ("files", "start", "expected"),
+    [
+        ([(1, 6), (1, 7), (2, 7), (3, 7)], Position(1, 650), True),
+        ([(1, 7), (2, 7), (3, 7)], Position(1, 650), False),
+        ([(1, 6), (1, 7), (3, 7)], Position(1, 650), False),
+        ([(1, 7), (3, 7)], Position(1, 710), False),
+        ([(3, 7)], Position(1, 720), True),
+        ([(3, 7)], Position(2, 730), True),
+        ([(3, 7)], Position(3, 790), True),
+    ],
+)
+def test_wal_files_that_a_standby_needs(files, start, expected):
+    primary = Wal((Position(1, 720), Position(2, 750)), Position(3, 790))
+    names = [f"{timeline:08X}{number:016X}" for timeline, number in files]
+    assert can_send_wal(primary, names, 100, start) is expected
 
 
 def test_asynchronous_standby_is_revoked_beyond_the_lag_limit():
