@@ -12,7 +12,6 @@ import msgspec
 
 from cib.document import Document
 from cib.tree.xml import Element, elements, finder
-from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.scalars import is_true, leading_integer
 
 
@@ -131,11 +130,6 @@ def _remote_state(element: Element) -> RemoteStateView:
         element.get("container", ""),
         element.get("unleased") == "1",
     )
-
-
-def transient_attributes(document: Document, node_id: str) -> dict[str, str]:
-    """Return a node's transient attributes by name."""
-    return transient_values(document, node_id)
 
 
 def resource_history(document: Document, node_id: str, resource: str) -> tuple[HistoryEntryView, ...]:

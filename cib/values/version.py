@@ -56,9 +56,6 @@ class CibVersion(NamedTuple):
         return f"{self.admin_epoch}.{self.epoch}.{self.num_updates}"
 
 
-ZERO = CibVersion(0, 0, 0)
-
-
 def _number(text: str | None) -> int:
     if text is None:
         return 0

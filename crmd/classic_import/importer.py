@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cib.configuration import cluster_options, known_node_id, voters
 from cib.document import Document
 from cib.errors import CibError
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from crmd.classic_import.haresources import read_haresources
 from crmd.classic_import.import_plan import ImportPlan
 from crmd.classic_import.import_record import address_labels, file_digest, import_record, is_as_imported, replacement
@@ -40,7 +40,7 @@ def is_untouched(document: Document) -> bool:
 
 
 def _published(document: Document, node: str) -> str | None:
-    return transient_attributes(document, known_node_id(document, node) or "").get(EDITED)
+    return transient_values(document, known_node_id(document, node) or "").get(EDITED)
 
 
 class HaresourcesImporter:

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from cib.configuration import node_id
 from cib.document import Document
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.attribute_names import SHUTDOWN
 from crmd import running_drill_record
 from crmd.dc.abandoned_drills import DrillObservation, DrillWatch, Undo
@@ -91,7 +91,7 @@ class DrillUndo:
             return None
         is_member = mark.node in state.members
         is_held = bool(running_drill_record.release(document, mark))
-        stops = transient_attributes(document, node_id(document, mark.node)).get(SHUTDOWN, "0") != "0"
+        stops = transient_values(document, node_id(document, mark.node)).get(SHUTDOWN, "0") != "0"
         said = await self._request(lambda number: QueryPrivate(number, mark.origin, running_drill_record.ALIVE))
         fencings = await self._request(lambda number: FenceHistory(number, mark.node))
         alive = said.values[0][2] if isinstance(said, PrivateValues) and said.values else ""

@@ -10,7 +10,8 @@ from cib.document import Document
 from cib.requests import Request
 from cib.status import HistoryResource, OperationRecord, record_operation, set_transient_attribute
 from cib.tree.xml import parse_xml, remove_element, to_line
-from cib.typed_views.status_view import recorded_agent, resource_history, transient_attributes
+from cib.typed_views.status_view import recorded_agent, resource_history
+from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmsh.invocation.tool_runner import ToolCall
 from crmsh.tools.crm_resource_cleanup import check_known
@@ -52,7 +53,7 @@ def fail(call: ToolCall, backend: Backend) -> int:
     now = int(time.time())
     last = max(entry.call_id for entry in resource_history(document, node_id, name))
     counter = fail_count_name(name, _OPERATION, 0)
-    count = transient_attributes(document, node_id).get(counter, "0")
+    count = transient_values(document, node_id).get(counter, "0")
     record = OperationRecord(
         _OPERATION, 0, _KEY, rc=1, status=0, call_id=last + 1, node=node, exit_reason="Simulated failure",
         last_rc_change=now,

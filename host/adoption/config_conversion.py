@@ -15,7 +15,7 @@ from cib.document import Document
 from cib.operations import apply_requests
 from cib.property_requests import set_node_attribute, set_property
 from cib.requests import Request
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.attribute_names import UTILIZATION
 from cib.values.other_manager_attribute import OTHER_MANAGER, to_text
 from heartbeat.config.initial_timeouts import FAST, PATIENT, InitialTimeouts
@@ -67,7 +67,7 @@ def without_option(name: str) -> Request:
 
 def transferable_attributes(document: Document, node_id: str) -> dict[str, str]:
     """Return the transient attributes that agents have set on a node, such as promotion scores."""
-    found = transient_attributes(document, node_id)
+    found = transient_values(document, node_id)
     return {
         name: value
         for name, value in found.items()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from cib.configuration import node_id, voters
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.attribute_names import DRILL_STANDBY, REMOVAL
 from cib.values.scalars import is_true
 from heartbeat.file_changes import FileChange, RemoveNode
@@ -75,7 +75,7 @@ def evacuate_node(context: ProcedureContext, name: str, force: bool) -> None:
 
 def _transient(context: ProcedureContext, name: str) -> dict[str, str]:
     document = context.backend.parsed()
-    return transient_attributes(document, node_id(document, name))
+    return transient_values(document, node_id(document, name))
 
 
 def change_files(context: ProcedureContext, change: FileChange) -> None:

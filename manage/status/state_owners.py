@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cib.configuration import nodes
 from cib.document import Document
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.attribute_names import REMOVAL
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.state_owners import AttributesByNode, Procedure, StateOwner, maintenance_owner, standby_owner
@@ -67,7 +67,7 @@ def online_warning(document: Document, node: str) -> str:
 def _attributes(document: Document) -> AttributesByNode:
     attributes = {each.uname: dict(each.attributes) for each in nodes(document)}
     for state in document.root.iterfind("status/node_state"):
-        if REMOVAL in (transient := transient_attributes(document, state.get("id", ""))):
+        if REMOVAL in (transient := transient_values(document, state.get("id", ""))):
             attributes.setdefault(state.get("uname", ""), {}).update(transient)
     return attributes
 

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from cib.replication.events import RoleChanged
-from cib.values.version import ZERO, CibVersion
+from cib.values.version import CibVersion
 from tests.unit.cib.replicas import Cluster, Node, count_up, has, resource
 
 
@@ -131,7 +131,7 @@ class Trial:
     def check_version(self, node: Node) -> None:
         """A version goes back only when the document that is given up is kept aside."""
         version = node.replica.document.version
-        life, before, aside = self.seen.get(node.name, (0, ZERO, 0))
+        life, before, aside = self.seen.get(node.name, (0, CibVersion(0, 0, 0), 0))
         if life == node.incarnation and version < before:
             assert len(node.kept_aside) > aside, f"{node.name} went back from {before} to {version}"
         self.seen[node.name] = (node.incarnation, version, len(node.kept_aside))

@@ -1,7 +1,7 @@
 """Simulated clusters and final assertions that the controller tests share."""
 
 from cib.configuration import node_id
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from lab.simulator.scripted_cluster import DEVICE, Stage
 
 
@@ -70,4 +70,4 @@ def everything_runs_once(cluster: Stage, *resources: str) -> None:
 
 def attributes_of(cluster: Stage, node: str) -> dict[str, str]:
     document = cluster.controller(cluster.acting_dc()).document
-    return transient_attributes(document, node_id(document, node))
+    return transient_values(document, node_id(document, node))

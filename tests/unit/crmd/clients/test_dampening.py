@@ -3,7 +3,7 @@
 import pytest
 
 from cib.configuration import node_id
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from crmd.messages import Done, UpdateAttribute
 from lab.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import three
@@ -15,7 +15,7 @@ def says(cluster: Stage, node: str, value: str | None, number: int = 1) -> None:
 
 def values(cluster: Stage) -> dict[str, str | None]:
     document = cluster.controller("n1").document
-    return {node: transient_attributes(document, node_id(document, node)).get("pingd") for node in cluster.names}
+    return {node: transient_values(document, node_id(document, node)).get("pingd") for node in cluster.names}
 
 
 def test_changes_within_the_delay_are_applied_together() -> None:
@@ -49,7 +49,7 @@ def test_dampened_change_is_acknowledged_immediately_and_survives_dc_loss() -> N
     cluster.run(8000)
     cluster.settle()
     document = cluster.controller(asker).document
-    assert transient_attributes(document, node_id(document, asker)) == {"pingd": "100"}
+    assert transient_values(document, node_id(document, asker)) == {"pingd": "100"}
 
 
 @pytest.mark.parametrize("value", ["0", None])

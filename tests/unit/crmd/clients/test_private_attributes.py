@@ -7,8 +7,7 @@ import pytest
 from cib.configuration import node_id
 from cib.document import Document
 from cib.requests import Request
-from cib.typed_views.status_view import transient_attributes
-from cib.typed_views.transient_node_attributes import may_affect_scheduling
+from cib.typed_views.transient_node_attributes import may_affect_scheduling, transient_values
 from crmd.events import ClientAsked
 from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MAX, PrivateAttributes, limit_error
 from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute
@@ -268,7 +267,7 @@ def test_all_members_return_the_dampened_value_instead_of_the_old_one() -> None:
         cluster.run(1)
         for node in ("n1", "n3"):
             waiting, document = waiting_at(cluster, node), cluster.controller(node).document
-            written = transient_attributes(document, node_id(document, "n2")) == {"pingd": "2"}
+            written = transient_values(document, node_id(document, "n2")) == {"pingd": "2"}
             assert written or waiting == (("n2", "pingd", "2"),)
     assert [waiting_at(cluster, node) for node in cluster.names] == [(), (), ()]
 

@@ -5,7 +5,8 @@ from cib.operations import apply_requests
 from cib.replication import version_history
 from cib.replication.version_history import HistoryPoint
 from cib.requests import Request
-from cib.typed_views.status_view import node_states, transient_attributes
+from cib.typed_views.status_view import node_states
+from cib.typed_views.transient_node_attributes import transient_values
 from crmd.peer_messages import PeerMessageError, Vote, decode, encode
 from crmd.recorded.cib_view import CibView
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceState, ResourceTable
@@ -133,7 +134,7 @@ def test_writes_use_the_node_id_if_it_differs_from_the_name() -> None:
     world = Held(cib(dummy("a")).replace("<nodes>", '<nodes><node id="17" uname="n1"/>'))
     world.write(world.view.set_transient("n1", "x", "1"))
 
-    assert transient_attributes(world.document, "17") == {"x": "1"}
+    assert transient_values(world.document, "17") == {"x": "1"}
 
 
 def test_only_missing_nodes_are_added() -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from cib.configuration import known_node_id
 from cib.requests import Request
-from cib.typed_views.status_view import transient_attributes
+from cib.typed_views.transient_node_attributes import transient_values
 from crmd.messages import ApplyCib, UpdateAttribute
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 
@@ -53,7 +53,7 @@ def attributes_after_start(cluster, node):
     cluster.run(3000)
     cluster.settle()
     document = cluster.controller("n3").document
-    return transient_attributes(document, known_node_id(document, node))
+    return transient_values(document, known_node_id(document, node))
 
 
 @pytest.mark.parametrize("host", ["n1", "n2"])
