@@ -178,8 +178,8 @@ def _commit(session: ShellSession, force: bool, question: str = "") -> bool:
         name_interruptions(session, change)
     if session.interactive and not session.dry_run:
         session.info(f"committed the changes to {changed_names(change)}")
-    elif had_failed and not session.dry_run:
-        session.warning("committed although an earlier line failed: 'crm --atomic' commits all lines or none")
+    elif had_failed and not session.interactive:
+        session.warning("a failed line does not prevent the commit: 'crm --atomic' commits all lines or none")
     return True
 
 
