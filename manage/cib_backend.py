@@ -238,11 +238,10 @@ class LiveBackend(Backend):
         try:
             tried = self.client().try_writes(writes)
         except ClientError as error:
-            if error.rc not in (exit_codes.PROTOCOL, exit_codes.UNAVAILABLE):
+            if error.rc != exit_codes.UNAVAILABLE:
                 raise BackendError(error.rc, error.text, error.details) from error
-            why = "the controller is older than this tool" if error.rc == exit_codes.PROTOCOL else error.text
             tried = super().try_writes(writes)
-            self._warn(f"ACLs and quorum were not checked: {why}")
+            self._warn(f"ACLs and quorum were not checked: {error.text}")
         if writes[-1].force:
             self._warn_of_minority(tried.kept_on)
         return tried

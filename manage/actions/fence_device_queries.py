@@ -20,14 +20,14 @@ from stonith.events import AgentRan
 def query_devices(backend: Backend, question: Question, name: str, timeout_ms: int = 0) -> DevicesQueried:
     """Send a query about fence devices to the cluster's fencer, and return its answer.
 
-    In three cases the query runs in this process instead, with the caller's own permissions: the CIB is a file, the
-    controller is too old to support the query, or the user has only read access. Raises ClientError or BackendError.
+    If the CIB is a file, or the user has only read access, the query runs in this process instead, with the caller's
+    own permissions. Raises ClientError or BackendError.
     """
     if backend.live:
         try:
             return backend.client().query_devices(question, name, timeout_ms)
         except ClientError as error:
-            if error.rc not in (exit_codes.PROTOCOL, exit_codes.INSUFFICIENT_PRIVILEGES):
+            if error.rc != exit_codes.INSUFFICIENT_PRIVILEGES:
                 raise
     query = device_query(backend.parsed(), question, name, timeout_ms)
     run_locally(query)

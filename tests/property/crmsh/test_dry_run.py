@@ -202,7 +202,7 @@ def test_requests_that_act_never_reach_the_controller(monkeypatch) -> None:
         assert "it cannot preview this command" in crm(cluster, line, dry_run=True, force=True).err
 
 
-def test_an_older_controller_gives_a_partial_check_with_a_warning() -> None:
-    result = crm(cluster_with(*BASE), "resource stop a", dry_run=True, unknown=(TryWrites,))
+def test_an_unavailable_controller_gives_a_partial_check_with_a_warning() -> None:
+    result = crm(cluster_with(*BASE), "resource stop a", dry_run=True, unavailable=(TryWrites,))
     assert "will stop a" in result.out
     assert "ACLs and quorum were not checked" in result.err

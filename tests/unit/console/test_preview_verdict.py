@@ -29,7 +29,7 @@ def preview_of(backend):
 def test_the_controller_judges_a_preview():
     cluster = cluster_with("primitive a Dummy", "role r read cib", "acl_target joe r", "property enable-acl=true")
     assert NOT_CHECKED not in preview_of(backend_of(cluster)).notes
-    assert NOT_CHECKED in preview_of(backend_of(cluster, unknown=(TryWrites,))).notes
+    assert NOT_CHECKED in preview_of(backend_of(cluster, unavailable=(TryWrites,))).notes
     with pytest.raises(Failure, match="joe"):
         preview_of(backend_of(cluster, user="joe"))
     assert b"Stopped" not in backend_of(cluster).read()

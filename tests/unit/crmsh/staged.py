@@ -68,10 +68,10 @@ def isolate(cluster: Stage, node: str) -> None:
 
 
 class Connection:
-    """Stands in for the controller's socket. `unknown` lists requests that an older controller would reject."""
+    """Stands in for the controller's socket. `unavailable` lists requests that the controller cannot serve now."""
 
-    def __init__(self, cluster: Stage, node: str, user: str, unknown: tuple[type, ...]) -> None:
-        self._cluster, self._node, self._user, self._unknown = cluster, node, user, unknown
+    def __init__(self, cluster: Stage, node: str, user: str, unavailable: tuple[type, ...]) -> None:
+        self._cluster, self._node, self._user, self._unavailable = cluster, node, user, unavailable
 
     def set_timeout(self, _seconds: float) -> None:
         """Time is simulated."""
@@ -88,8 +88,8 @@ class Connection:
     def _answer(self, request):
         cluster, controller = self._cluster, self._cluster.controller(self._node)
         match request:
-            case _ if isinstance(request, self._unknown):
-                return Failed(request.id, exit_codes.PROTOCOL, "the request is not understood")
+            case _ if isinstance(request, self._unavailable):
+                return Failed(request.id, exit_codes.UNAVAILABLE, "the controller is not ready")
             case QueryCib():
                 query = Request("query", request.section, request.xpath)
                 try:
@@ -108,8 +108,8 @@ class Connection:
         return cluster.answers[0][2]
 
 
-def backend_of(cluster: Stage, node: str = "n1", user: str = "", *, tell=print, unknown=()) -> LiveBackend:
-    return RootBackend(tell=tell, client=Client(lambda: Connection(cluster, node, user, unknown)))
+def backend_of(cluster: Stage, node: str = "n1", user: str = "", *, tell=print, unavailable=()) -> LiveBackend:
+    return RootBackend(tell=tell, client=Client(lambda: Connection(cluster, node, user, unavailable)))
 
 
 @dataclass
@@ -126,10 +126,10 @@ class Result:
         return self.failed, [line for line in self.err.splitlines() if not line.startswith("INFO")]
 
 
-def crm(cluster: Stage, *lines: str, node: str = "n1", user: str = "", unknown=(), **options: bool) -> Result:
+def crm(cluster: Stage, *lines: str, node: str = "n1", user: str = "", unavailable=(), **options: bool) -> Result:
     """Run a script of the shell on a node."""
     out, err = io.StringIO(), io.StringIO()
-    backend = backend_of(cluster, node, user, tell=partial(print, file=err), unknown=unknown)
+    backend = backend_of(cluster, node, user, tell=partial(print, file=err), unavailable=unavailable)
     session = ShellSession(backend, display="plain", out_stream=out, err_stream=err, path=[LEVEL], **options)
     with patch("crmsh.invocation.cib_selection.live_backend", lambda *_: backend):
         for line in lines:
