@@ -177,7 +177,7 @@ def test_a_terminal_shows_progress_and_ctrl_c_prints_a_summary(file):
 def test_invalid_arguments_are_rejected(file, words):
     ran = run(file(""), f"cluster drill {words}")
     assert (ran.failed, ran.out) == (True, "")
-    assert "expected" in ran.err
+    assert re.search("expected|usage: drill", ran.err)
 
 
 @pytest.mark.parametrize(

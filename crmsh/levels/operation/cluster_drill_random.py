@@ -71,7 +71,7 @@ def _show(session: ShellSession, text: str) -> None:
 def _hours_and_seed(given: Parsed) -> tuple[float, int]:
     """Return the number of hours to simulate and the first random seed. 0 hours means replaying only that seed."""
     if given.count("--random") > 1 or given.count("--seed") > 1:
-        raise CommandError("drill: --random and --seed may each be given only once")
+        raise CommandError("drill: an option is repeated: expected --random and --seed at most once each")
     hours, seed = given.get("--random"), given.get("--seed")
     if hours and not (re.fullmatch(r"[0-9]*\.?[0-9]+", hours) and 0 < float(hours) <= HOURS_MAX):
         expected = f"a number of simulated hours, such as 24 or 0.5, up to {HOURS_MAX}"
