@@ -19,6 +19,8 @@ from tests.simulation.fresh_seeds import JOBS, run_fresh
 pytestmark = pytest.mark.simulation
 
 DEADTIME_MS = 2200
+LOSING_A_MESSAGE = (198, 228, 244)
+"""Seeds in which a lost message ends a view. Only about one seed in a hundred does."""
 
 
 @pytest.mark.parametrize("number", range(4))
@@ -32,7 +34,8 @@ def test_a_seed_satisfies_all_invariants(number):
 @pytest.mark.timeout(0)
 @pytest.mark.bulk
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events():
-    results = run_fresh("corosync", 2000, ON_COROSYNC) if BULK else run_many(ON_COROSYNC[4:100], JOBS, None)
+    seeds = [ON_COROSYNC[number] for number in (*range(4, 100), *LOSING_A_MESSAGE)]
+    results = run_fresh("corosync", 2000, ON_COROSYNC) if BULK else run_many(seeds, JOBS, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
 
