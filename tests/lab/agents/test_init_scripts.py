@@ -170,7 +170,7 @@ def test_unit_is_stopped_after_its_alias_is_removed(machine: Machine) -> None:
 @pytest.mark.long(seconds=20, watches=WATCHES)
 @pytest.mark.parametrize("is_found", [False, True], ids=["started", "found running"])
 def test_shutdown_stops_services_in_the_clusters_order(tmp_path: Path, is_found: bool) -> None:
-    """What is found running was started as the classic Heartbeat does it: by the script."""
+    """A service that is found running was started by its init script, as classic Heartbeat does."""
     logged = LOGGED.format("db", 0).replace("ExecStart=/bin/sleep infinity", "")
     machine = Machine(tmp_path, {"app.service": LOGGED.format("app", 2), f"{DATABASE}.service.d/logged.conf": logged})
     try:

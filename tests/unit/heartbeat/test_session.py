@@ -52,7 +52,7 @@ class Wire:
 
     def give(self, member: Member, event: SessionEvent) -> list[SessionEffect]:
         effects = self.sessions[member].handle(event, NOW)
-        # The clock stands still here, so nothing stalls. See test_session_fallback.py for that.
+        # Time does not advance here, so no transfer stalls. test_session_fallback.py tests stalls.
         effects = [each for each in effects if not (isinstance(each, SetTimer) and each.name == STALL_TIMER)]
         self.effects += effects
         for effect in effects:
