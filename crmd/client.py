@@ -65,6 +65,7 @@ from heartbeat.file_changes import FileChange
 from heartbeat.messages import Status
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
+from ipc.change_intent import current_intent
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from ipc.system.waiting import wait_for
@@ -171,7 +172,7 @@ class Client:
 
     def apply(self, requests: Sequence[Request], *, force: bool = False) -> CibApplied:
         """Apply the requests to the CIB atomically, and return once the change is active and stored."""
-        return self._ask(lambda n: ApplyCib(n, tuple(requests), force, self._user), CibApplied)
+        return self._ask(lambda n: ApplyCib(n, tuple(requests), force, self._user, current_intent()), CibApplied)
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
         """Perform a dry run of CIB writes.
@@ -232,8 +233,10 @@ class Client:
         With `dampen_ms`, the change takes effect once the attribute has been stable on all nodes for that long. A
         `private` attribute is replicated but never written to the CIB.
         """
+        intent = current_intent()
         return self._ask(
-            lambda n: UpdateAttribute(n, node, name, value, lifetime, set_name, self._user, dampen_ms, private), Done
+            lambda n: UpdateAttribute(n, node, name, value, lifetime, set_name, self._user, dampen_ms, private, intent),
+            Done,
         )
 
     def attributes_in_memory(self, node: str = "", name: str = "") -> PrivateValues:

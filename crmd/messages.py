@@ -13,6 +13,7 @@ from cib.requests import Request as CibRequest
 from cib.requests import Write
 from heartbeat.file_changes import FileChange, ReloadResult
 from heartbeat.messages import Status
+from ipc.change_intent import Intent
 from ipc.status_notices import Topic
 from stonith.messages import DeviceAnswer, FencingState
 from stonith.messages import FenceRecord as KeptRecord
@@ -51,6 +52,7 @@ class ApplyCib(msgspec.Struct, frozen=True, tag=True):
     """Whether to write even if the configuration is read-only in this partition."""
     user: str = ""
     """The user whose ACLs apply. See `QueryCib`."""
+    intent: Intent | None = None
 
 
 class TryWrites(msgspec.Struct, frozen=True, tag=True):
@@ -133,6 +135,7 @@ class UpdateAttribute(msgspec.Struct, frozen=True, tag=True):
 
     A private attribute takes effect immediately, and stays private until it is deleted.
     """
+    intent: Intent | None = None
 
 
 class QueryPrivate(msgspec.Struct, frozen=True, tag=True):

@@ -1,0 +1,50 @@
+"""The intent of a configuration change, which the controller records with each of its commits."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+
+import msgspec
+
+TEXT_MAX = 120
+
+
+class Intent(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The purpose of a commit. All commits with the same `id` form one recorded change."""
+
+    id: str = ""
+    text: str = ""
+    """What the user did, such as `moved web to node2`. If it is empty, the history describes the differences."""
+    is_automatic: bool = False
+    """Whether the cluster or a resource agent made the commit, and not an administrator."""
+
+
+AUTOMATIC = Intent(is_automatic=True)
+
+_current: ContextVar[Intent | None] = ContextVar("intent", default=None)
+
+
+@contextmanager
+def intending(text: str = "", *, is_separate: bool = False) -> Iterator[str]:
+    """Record all commits that this thread makes in the block as one change, and yield the id of that change.
+
+    `text` follows the user's name in the history. It may contain the names of objects but never a value, which could be
+    a secret. A nested block belongs to the outer change, and its text is used only if the outer block has none. With
+    `is_separate`, it begins a change of its own.
+    """
+    outer = None if is_separate else _current.get()
+    intent = Intent(os.urandom(8).hex()) if outer is None else outer
+    text = intent.text or text
+    token = _current.set(Intent(intent.id, text if len(text) <= TEXT_MAX else f"{text[: TEXT_MAX - 1]}…"))
+    try:
+        yield intent.id
+    finally:
+        _current.reset(token)
+
+
+def current_intent() -> Intent | None:
+    """Return the intent to send with a commit, or None outside `intending`. An agent's commits are automatic."""
+    return AUTOMATIC if os.environ.get("OCF_RESOURCE_INSTANCE") else _current.get()
