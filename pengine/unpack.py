@@ -49,6 +49,17 @@ def unpack_element(root: Element, zone: tzinfo = UTC, *, as_run: bool = False) -
     return DocumentReader(root, zone, None, as_run=as_run).state()
 
 
+def unpack_once(
+    root: Element, zone: tzinfo = UTC, *, as_run: bool = False, status_of: ClusterState | None = None
+) -> ClusterState:
+    """Like `unpack`, but faster, because the resulting state cannot be patched.
+
+    With `status_of`, only the configuration is parsed, and the status is shared with that state.
+    """
+    configured, told = _in_current_schema(root)
+    return DocumentReader(root, zone, None, configured, as_run=as_run).state(None, told, status_of)
+
+
 class LiveDocument(Source):
     """Keeps a CIB document and its parsed state up to date as patches arrive. Only changed elements are parsed again.
 
@@ -214,8 +225,13 @@ class DocumentReader:
         parts = (self._configured.find("configuration"), self._root.find("status"))
         return [part for part in parts if part is not None]
 
-    def state(self, source: LiveDocument | None = None, told: tuple[str, ...] = ()) -> ClusterState:
-        """Return the document's current state. `told` holds the warnings from the schema conversion."""
+    def state(
+        self, source: LiveDocument | None = None, told: tuple[str, ...] = (), status_of: ClusterState | None = None
+    ) -> ClusterState:
+        """Return the document's current state. `told` holds the warnings from the schema conversion.
+
+        With `status_of`, the status of that state replaces the document's status.
+        """
         configuration = self._configured.find("configuration")
         status = self._root.find("status")
         nodes = self._nodes.nodes(_section(configuration, "nodes"))
@@ -232,8 +248,8 @@ class DocumentReader:
             tags=self._all_tags(resources, _section(configuration, "tags")),
             resource_defaults=_block(self._defaults, defaults),
             operation_defaults=_block(self._defaults, _section(configuration, "op_defaults")),
-            tickets=self._status.tickets(status),
-            node_status=self._status.node_status(status),
+            tickets=self._status.tickets(status) if status_of is None else status_of.tickets,
+            node_status=self._status.node_status(status) if status_of is None else status_of.node_status,
             zone=self._zone,
             any_unfencing=self._resources.any_unfencing(section, defaults),
             told=told,

@@ -13,7 +13,7 @@ from manage.simulation.inactive_resources import InactiveReason, explain_inactiv
 from manage.simulation.json_output import PlannedOperation, Prediction, prediction
 from manage.simulation.placement_explanation import ExplainedPlacement, explain_placement
 from manage.simulation.text_output import TextWriter
-from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_steps import PlannedStep, format_step, planned_steps
 from manage.simulation.transition_summary import TransitionSummary, summarize
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
@@ -50,11 +50,6 @@ def _outcomes_of(data: Document | bytes) -> list[Outcome]:
     if (failures := failures_to_clear(first.graph)) and clear_failures(root := clone(document.root), failures):
         return [first, _outcome_of(Document(root))]
     return [first]
-
-
-def format_step(step: PlannedStep) -> str:
-    """Return a step as a line of a plan, such as `will move db from n1 to n2`."""
-    return f"will {step.text}"
 
 
 def _steps(outcomes: list[Outcome]) -> list[PlannedStep]:

@@ -9,6 +9,7 @@ from cib.tree.xml import Element
 from manage.drill.failover_forecast import Forecaster
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.forecast_regressions import answer_of, describe_regression
+from manage.effects.prediction import PredictedEffects
 
 
 class NewRisk(Struct, frozen=True):
@@ -17,6 +18,11 @@ class NewRisk(Struct, frozen=True):
     node: str
     services: list[str]
     text: str
+
+
+def risks_added_by(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
+    """Return the node failures that would leave a service down with a change, but not without it. Raises Failure."""
+    return new_risks(effects.before, effects.after, evidence, effects.at)
 
 
 def new_risks(before: Element, after: Element, evidence: Evidence, now: int) -> list[NewRisk]:

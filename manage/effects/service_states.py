@@ -176,6 +176,14 @@ class ServiceStates:
                 found.append(DownResource(name, self.reason(name) or "it is not running", pending, failed))
         return [*found, *self._missing_instances(causes)]
 
+    def lost_since(self, before: ServiceStates) -> list[DownResource]:
+        """Return the resources that provided their service in `before`, are configured to run, and do not provide it.
+
+        Unlike `down`, this includes outages that a standby, a ban or the stop of another resource explains.
+        """
+        lost = (name for name, nodes in self.serving.items() if not nodes and before.serving.get(name))
+        return [DownResource(name, self.reason(name) or "it is not running", self.is_unpromoted(name)) for name in lost]
+
     def _missing_instances(self, causes: OutageCauses) -> Iterator[DownResource]:
         failed = {base_name(each.resource) for each in self.status.failures}
         for top in self.status.resources:

@@ -32,6 +32,15 @@ def write_changes(root: Element, changes: list[Change]) -> None:
             status.clear_node(state)
 
 
+def drop_restart_digests(root: Element, changes: list[Change]) -> None:
+    """Remove the outdated restart digests of rewritten history entries, which would cause another restart."""
+    histories = (each for each in changes if isinstance(each, HistoryWritten))
+    written = {(each.node_name, entry.id) for each in histories for entry in each.entries}
+    for entry in root.iterfind("status//lrm_rsc_op[@op-restart-digest]") if written else ():
+        if (entry.get("on_node"), entry.get("id")) in written:
+            del entry.attrib["op-restart-digest"]
+
+
 class StatusDocument:
     """Edits the status section of a simulated CIB and updates its version."""
 

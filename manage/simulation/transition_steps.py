@@ -40,6 +40,11 @@ class PlannedStep(NamedTuple):
         return self.action not in ("stop", "demote", "fence") and not self.blocked
 
 
+def format_step(step: PlannedStep) -> str:
+    """Return a step as a line of a plan, such as `will move db from n1 to n2`."""
+    return f"will {step.text}"
+
+
 def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
     """Return all steps of a transition, fencing first."""
     steps = []

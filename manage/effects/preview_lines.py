@@ -1,0 +1,32 @@
+"""The lines of a preview, which every interface prints in the same words and order."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from manage.effects.prediction import PredictedEffects
+from manage.simulation.transition_steps import PlannedStep, format_step
+
+NO_ACTION = "the cluster would take no action"
+
+
+class PreviewLine(Struct, frozen=True):
+    """One predicted effect. `text` is for display only."""
+
+    kind: Literal["down", "interruption", "step", "cancelled", "nothing"]
+    text: str
+    step: PlannedStep | None = None
+
+
+def preview_lines(effects: PredictedEffects) -> list[PreviewLine]:
+    """Return what stays down, then the steps in the order of the plan, then the cancelled steps. Raises CibError."""
+    interruptions = set(effects.interruptions)
+    lines = [PreviewLine("down", f"{each.resource} will stay down: {each.reason}") for each in effects.stays_down]
+    lines += (
+        PreviewLine("interruption" if step in interruptions else "step", format_step(step), step)
+        for step in effects.steps
+    )
+    lines += (PreviewLine("cancelled", f"no longer: {step.text}", step) for step in effects.cancelled)
+    return lines or [PreviewLine("nothing", NO_ACTION)]

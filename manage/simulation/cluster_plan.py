@@ -1,0 +1,170 @@
+"""The steps that a cluster takes from one CIB until it is idle, assuming that every action succeeds."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+from functools import cached_property
+
+from msgspec import Struct
+
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.tree.xml import Element, clone, without_status
+from cib.values.attribute_names import base_name
+from manage.simulation.cleared_failures import ClearedFailure, clear_failures
+from manage.simulation.status_updates import drop_restart_digests, write_changes
+from manage.simulation.transition_loop import Transition, transitions
+from manage.simulation.transition_steps import PlannedStep, planned_steps
+from manage.simulation.transition_summary import summarize
+from pengine.document.cluster_state import ClusterState
+from pengine.gc_pause import paused_gc
+from pengine.local_timezone import process_zone
+from pengine.scheduler import Outcome, schedule
+from pengine.simulation.events import Change
+from pengine.unpack import unpack_once
+
+
+class PlannedTransition(Struct, frozen=True):
+    """What a plan keeps of a transition. The scheduler's working data would take too much memory."""
+
+    steps: list[PlannedStep]
+    probed: frozenset[str]
+    """The resources whose state the transition has yet to determine."""
+    notes: list[str]
+    changes: list[Change]
+    cleared: list[ClearedFailure]
+    state: ClusterState
+
+
+class ClusterPlan:
+    """The transitions that follow from a CIB. Each is computed on first use, which may raise CibError.
+
+    Do not modify the CIB while the plan is in use. Set `sanitized` if its secrets are masked. A caller that already
+    has the unpacked CIB or the scheduler's result for the time `at` provides them through `state` and `outcome`.
+    """
+
+    def __init__(
+        self,
+        cib: Element,
+        at: int | None = None,
+        *,
+        sanitized: bool = False,
+        state: Callable[[], ClusterState] | None = None,
+        outcome: Callable[[], Outcome] | None = None,
+    ) -> None:
+        self.cib = cib
+        self.at = int(time.time()) if at is None else at
+        self.sanitized = sanitized
+        self._given_state = state
+        self._given_outcome = outcome
+        self._earlier: ClusterPlan | None = None
+        """The plan whose status replaces the status of `cib`."""
+        self._is_after_idle = False
+        """Whether that is the final status of `_earlier`."""
+        self._done: list[PlannedTransition] = []
+        self._pending: Iterator[Transition] | None = None
+
+    def with_configuration(self, cib: Element, *, once_idle: bool = False) -> ClusterPlan:
+        """Return the plan that follows if the configuration of `cib` is committed now, or after this plan."""
+        plan = ClusterPlan(cib, self.at, sanitized=self.sanitized)
+        plan._earlier = self
+        plan._is_after_idle = once_idle
+        return plan
+
+    @cached_property
+    def state(self) -> ClusterState:
+        """The scheduler's input before the first transition."""
+        if self._given_state is not None:
+            return self._given_state()
+        earlier = self._earlier
+        status_of = None if earlier is None else earlier.final_state if self._is_after_idle else earlier.state
+        with paused_gc():
+            return unpack_once(self.cib, process_zone(), as_run=is_of_pacekeeper(self.cib), status_of=status_of)
+
+    def transitions(self) -> Iterator[PlannedTransition]:
+        """Yield the transitions in order. The scheduler runs only for those that the caller reads."""
+        number = 0
+        while number < len(self._done) or self._compute_next():
+            yield self._done[number]
+            number += 1
+
+    def _compute_next(self) -> bool:
+        with paused_gc():
+            self._pending = self._pending or transitions(self.state, self._decide)
+            if (found := next(self._pending, None)) is not None:
+                self._done.append(_planned(found))
+        return found is not None
+
+    def _decide(self, state: ClusterState) -> Outcome:
+        if self._given_outcome is not None and not self._done:
+            return self._given_outcome()
+        return schedule(state, self.at, sanitized=self.sanitized)
+
+    @cached_property
+    def steps(self) -> list[PlannedStep]:
+        """The steps of all transitions."""
+        return _combined(list(self.transitions()))
+
+    @cached_property
+    def next_steps(self) -> list[PlannedStep]:
+        """The steps of the first transition, which take one scheduler run.
+
+        If that transition clears failures, the steps that this makes possible are included.
+        """
+        found = []
+        for transition in self.transitions():
+            found.append(transition)
+            if not transition.cleared:
+                break
+        return _combined(found)
+
+    @cached_property
+    def final_state(self) -> ClusterState:
+        """The scheduler's input once the cluster is idle."""
+        return list(self.transitions())[-1].state
+
+    @cached_property
+    def final_cib(self) -> Element:
+        """The CIB once the cluster is idle. Do not modify it: if no action is pending, it is the original."""
+        if self._earlier is None and self.final_state is self.state:
+            return self.cib
+        return self._copy_of_cib(once_idle=True)
+
+    def _copy_of_cib(self, *, once_idle: bool) -> Element:
+        if self._earlier is None:
+            root = clone(self.cib)
+        else:
+            root = self._earlier._copy_of_cib(once_idle=self._is_after_idle)  # noqa: SLF001
+            root.attrib.update(self.cib.attrib)
+            for old, new in zip(root.findall("configuration"), without_status(self.cib), strict=False):
+                root.replace(old, new)
+        for transition in self.transitions() if once_idle else ():
+            write_changes(root, transition.changes)
+            drop_restart_digests(root, transition.changes)
+            clear_failures(root, transition.cleared)
+        return root
+
+
+def _planned(transition: Transition) -> PlannedTransition:
+    outcome = transition.outcome
+    actions = [action for synapse in outcome.graph.synapses for action in synapse.actions]
+    leaving = (action.node_name or "?" for action in actions if action.task == "do_shutdown")
+    steps = [PlannedStep("shut down", node, f"shut down {node}", "") for node in leaving]
+    steps += planned_steps(summarize(outcome.cluster))
+    probes = (each for each in actions if each.task_key.endswith("_monitor_0"))
+    probed = frozenset(base_name(each.resource.id) for each in probes if each.resource)
+    return PlannedTransition(steps, probed, outcome.notes, transition.changes, transition.cleared, transition.state)
+
+
+def _combined(found: list[PlannedTransition]) -> list[PlannedStep]:
+    """Return the steps of successive transitions.
+
+    A blocked step is omitted if another transition acts on the resource: either the step was only delayed, or it is
+    the start of a resource that the plan stops.
+    """
+    steps = []
+    acting = [{step.subject for step in each.steps if not step.blocked} for each in found]
+    for number, transition in enumerate(found):
+        elsewhere = set[str]().union(*acting[:number], *acting[number + 1 :])
+        steps += [step for step in transition.steps if not (step.blocked and step.subject in elsewhere)]
+    return list(dict.fromkeys(steps))
