@@ -8,6 +8,7 @@ from cib.patches.patch import Patch
 from cib.replication.version_history import HistoryPoint, Stamp, WriteId
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.change_intent import Intent
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -43,6 +44,7 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
     written_at: int = 0
     at_once: bool = False
     """See `ClientWrite`."""
+    intent: Intent | None = None
 
 
 class Decided(msgspec.Struct, frozen=True, tag=True):
@@ -64,6 +66,8 @@ class Settled(msgspec.Struct, frozen=True):
     configuration: bool
     """Whether `version` must be on enough disks before the write is acknowledged."""
     results: tuple[bytes, ...] = ()
+    intent: Intent | None = None
+    """The intent to record in the version history. None if the write did not change the configuration."""
 
 
 class Announce(msgspec.Struct, frozen=True, tag=True):

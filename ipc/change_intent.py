@@ -6,20 +6,28 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from typing import Annotated
 
 import msgspec
 
 TEXT_MAX = 120
+_NAME_MAX = 255
+_Name = Annotated[str, msgspec.Meta(max_length=_NAME_MAX)]
 
 
 class Intent(msgspec.Struct, frozen=True, omit_defaults=True):
     """The purpose of a commit. All commits with the same `id` form one recorded change."""
 
-    id: str = ""
-    text: str = ""
+    id: _Name = ""
+    text: Annotated[str, msgspec.Meta(max_length=TEXT_MAX)] = ""
     """What the user did, such as `moved web to node2`. If it is empty, the history describes the differences."""
     is_automatic: bool = False
     """Whether the cluster or a resource agent made the commit, and not an administrator."""
+    moved: _Name = ""
+    """The resource that the change moved. A finished move leaves no constraint that an undo could remove."""
+    moved_from: _Name = ""
+    user: str = ""
+    """The author, which the DC fills in."""
 
 
 AUTOMATIC = Intent(is_automatic=True)
@@ -28,7 +36,7 @@ _current: ContextVar[Intent | None] = ContextVar("intent", default=None)
 
 
 @contextmanager
-def intending(text: str = "", *, is_separate: bool = False) -> Iterator[str]:
+def intending(text: str = "", *, moved: str = "", moved_from: str = "", is_separate: bool = False) -> Iterator[str]:
     """Record all commits that this thread makes in the block as one change, and yield the id of that change.
 
     `text` follows the user's name in the history. It may contain the names of objects but never a value, which could be
@@ -37,8 +45,8 @@ def intending(text: str = "", *, is_separate: bool = False) -> Iterator[str]:
     """
     outer = None if is_separate else _current.get()
     intent = Intent(os.urandom(8).hex()) if outer is None else outer
-    text = intent.text or text
-    token = _current.set(Intent(intent.id, text if len(text) <= TEXT_MAX else f"{text[: TEXT_MAX - 1]}…"))
+    text = intent.text or (text if len(text) <= TEXT_MAX else f"{text[: TEXT_MAX - 1]}…")
+    token = _current.set(Intent(intent.id, text, moved=moved[:_NAME_MAX], moved_from=moved_from[:_NAME_MAX]))
     try:
         yield intent.id
     finally:

@@ -56,6 +56,7 @@ from crmd.recorded.attribute_delays import set_delay, stored_delay_ms
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
+from ipc.change_intent import Intent
 from ipc.time_units import Milliseconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 
@@ -80,6 +81,7 @@ class ToolWrite(msgspec.Struct, frozen=True, tag=True):
     user: str
     program: str
     force: bool
+    intent: Intent | None = None
 
 
 @dataclass(slots=True)
@@ -171,7 +173,9 @@ class ToolRequests:
         self._open[number] = _Open(event.client, request, user, event.asker, self._dc)
         match request:
             case ApplyCib():
-                self._outbox.put(ToolWrite(number, request.requests, user, event.program, request.force))
+                self._outbox.put(
+                    ToolWrite(number, request.requests, user, event.program, request.force, request.intent)
+                )
             case UpdateAttribute():
                 self._update_attribute(number, request, user, event.program)
             case CheckFencing() if self._lacks_members(request):
@@ -312,7 +316,7 @@ class ToolRequests:
             return
         if request.name.startswith(DELAY) and node in (self._me, *self._cib.node_names()):
             change = set_delay(request.name.removeprefix(DELAY), request.value or "")
-            self._outbox.put(ToolWrite(number, (change,), user, program, False))
+            self._outbox.put(ToolWrite(number, (change,), user, program, False, request.intent))
             return
         if (delay_ms := stored_delay_ms(self._cib, node, request.name)) is not None:
             request = msgspec.structs.replace(request, dampen_ms=delay_ms)
@@ -328,7 +332,7 @@ class ToolRequests:
             node, request.name, request.value, permanent=permanent, set_name=request.set_name
         )
         if requests:
-            self._outbox.put(ToolWrite(number, tuple(requests), user, program, False))
+            self._outbox.put(ToolWrite(number, tuple(requests), user, program, False, request.intent))
         else:
             self._close(number, Done(request.id, changed=False))
 
