@@ -7,7 +7,8 @@ command's arguments and environment.
 - `cib_backend`: access to the CIB of a live cluster or in a file
 - `language`: crm configuration syntax and its conversion to and from XML
 - `agents`: agent metadata and local agent runs
-- `configuration`: editing, verifying and committing a working copy
+- `configuration`: editing and verifying a working copy
+- `change`: the one operation that merges, checks, predicts and commits an edit
 - `status`: the cluster status as text, HTML, XML or JSON
 - `simulation`: predictions and explanations of scheduler results
 - `actions`: operations such as move, restart and fence

@@ -65,8 +65,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
     """Check the committed configuration."""
     reject_cib_file(arguments, "crm_verify --xml-file")
     reject_stray(session, arguments, ignored=("scores",))
-    if configure_commit.report_problems(session, copy=edit_configuration.read_copy(session.backend)):
-        raise CommandError("the configuration has errors")
+    configure_commit.verify_copy(session, edit_configuration.read_copy(session.backend))
 
 
 def report(session: ShellSession, arguments: list[str]) -> None:

@@ -6,14 +6,13 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from ipc import exit_codes
+from manage.change.operation import ATTEMPTS, AcceptingRemovals, make_change
 from manage.cib_backend import Backend, BackendError, read_cib
-from manage.configuration.commit import Conflict, commit
+from manage.configuration.commit import Conflict
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import AttributeSet, Pair, Properties
 
 Result = TypeVar("Result")
-ATTEMPTS = 100
-"""The maximum number of commit attempts. Each conflict means that another writer made progress."""
 
 
 class ActionError(BackendError):
@@ -41,7 +40,7 @@ def edit(
     """Read the configuration, modify it with the callback `change`, and commit the result atomically.
 
     If another client has changed the same objects in the meantime, retry from the start, because scripts often set many
-    options in parallel. On error, change nothing and raise BackendError, ActionError or LanguageError.
+    options in parallel. The callback checks its own input. On error, change nothing and raise Failure or LanguageError.
     """
     attempts = ATTEMPTS
     while True:
@@ -50,7 +49,7 @@ def edit(
         if not copy.changed:
             return result
         try:
-            commit(copy, backend, force)
+            make_change(backend, copy, dialogue=AcceptingRemovals(), force=force)
         except Conflict as error:
             attempts -= 1
             if not attempts:

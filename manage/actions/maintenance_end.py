@@ -6,29 +6,24 @@ import time
 
 from cib.configuration import bundle_nodes, fencing_devices, remote_nodes
 from cib.document import Document
-from cib.errors import CibError
 from cib.tree.xml import Element, clone, finder
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.prediction import PredictedEffects
+from manage.change.review import Review
 from manage.simulation.settled_cib import settled_with_steps
 from manage.simulation.transition_steps import PlannedStep
 
 _SWITCHES = finder("configuration//nvpair[@name='maintenance-mode' or @name='maintenance' or @name='is-managed']")
 
 
-def interruptions_after_maintenance(change: WorkingCopy) -> list[PlannedStep]:
+def interruptions_after_maintenance(review: Review) -> list[PlannedStep]:
     """Return the interruptions that a change causes, or nothing if the change ends no form of maintenance.
 
     The prediction uses the recorded state. The probes that follow may find that a service was changed by hand.
     """
-    if _suspensions(change.base) <= _suspensions(change.cib):
+    if _suspensions(review.change.base) <= _suspensions(review.change.cib) or review.effects is None:
         return []
-    try:
-        return PredictedEffects(change.base, change.cib).interruptions
-    except CibError:
-        return []  # The commit reports an unusable configuration.
+    return review.effects.interruptions
 
 
 def steps_when_managed(document: Document) -> list[PlannedStep]:

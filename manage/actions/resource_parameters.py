@@ -11,6 +11,7 @@ from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
 from manage.actions.edit_configuration import ActionError
+from manage.change.review import Review
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.attribute_precedence import has_rule, in_order, override_notices
 from manage.configuration.sections import RESOURCES
@@ -143,7 +144,8 @@ def check_parameters(copy: WorkingCopy, backend: Backend, *, force: bool) -> lis
 
     Unless `force` is set, raise ActionError for an error.
     """
-    reports = precommit_checks.check_single_change(copy, backend)
+    review = Review(copy, backend)
+    reports = precommit_checks.check_single_change(copy, backend, lambda: review.interrupts_service)
     if not force and (errors := [each.sentence() for each in reports if each.severity == "error"]):
         advice = "Nothing was changed. To make the change regardless, use 'crm -F' or 'crm_resource --force'."
         raise ActionError(exit_codes.CONFIG, errors[0], (*errors[1:], advice))

@@ -22,8 +22,8 @@ from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.run_on_nodes import NodeResult, run_on
 from manage.actions.wait_idle import wait_until_idle
 from manage.agents.manual_operations import operation_of, primitive_of
+from manage.change.review import Review
 from manage.cib_backend import Backend
-from manage.configuration.precommit_checks import consequences
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
@@ -106,8 +106,9 @@ class ResourceTester:
                 f"are stopped on all nodes, run 'crm configure delete {' '.join(existing)}'",
             )
         added = [copy.put(parse_line(f"location {ban} {name} rule -inf: defined #uname")) for ban, name in bans.items()]
-        if harm := consequences(copy).interruptions:
-            text = f"nothing was tested: if these resources are banned for the test, the cluster {harm[0]}"
+        if (effects := Review(copy, self._backend).effects) is not None and effects.interruptions:
+            harm = effects.interruptions[0]
+            text = f"nothing was tested: if these resources are banned for the test, the cluster will {harm.text}"
             raise ActionError(exit_codes.UNSAFE, text)
         # Unlike a merged commit, `create` fails if a concurrent test has added the same constraint.
         self._backend.apply([Request("create", "constraints", xml=to_line(each).encode()) for each in added])

@@ -10,34 +10,28 @@ from cib.values.attribute_names import base_name
 from cib.values.scalars import is_false
 from cib.values.validation_reports import Report
 from ipc import exit_codes
+from ipc.change_intent import intending
 from ipc.tool_error import Failure
-from manage.actions.configuration_switch import (
-    reject_unmanaged,
-    removals_of,
-    switch_configuration,
-    try_change,
-    with_stopped,
-    without_temporary_stops,
-)
 from manage.actions.failure_cleanup import clean_up_new_failures
 from manage.actions.undo import reversed_change
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.apply.impact_limits import reject_interruptions, reject_other_cluster, reject_oversized
 from manage.apply.request import ApplyMessage, ApplyOptions, ApplyReport
+from manage.change.operation import AcceptingRemovals, ChangeRejected, Dialogue, make_change, rehearse_change
+from manage.change.removals import describe_removed
+from manage.change.review import Review
+from manage.change.stopping import without_temporary_stops
 from manage.cib_backend import Backend, read_cib
 from manage.configuration.apply_plan import declared_differences, plan_apply
-from manage.configuration.commit import Conflict, rebased, touched_names
+from manage.configuration.commit import Conflict, touched_names
 from manage.configuration.declared_file import DeclaredFile
-from manage.configuration.precommit_checks import find_problems
-from manage.configuration.predicted_actions import format_step
-from manage.configuration.running_resource_removal import not_configured, predict_removal
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.drill.change_forecast import new_risks
+from manage.drill.change_forecast import risks_added_by
 from manage.drill.forecast_inputs import gather
-from manage.effects.affected_services import interruption_warnings
 from manage.effects.goals import Goal, Wanted
 from manage.effects.prediction import PredictedEffects
+from manage.effects.preview_lines import preview_lines
 from manage.effects.service_states import DownResource, ServiceStates
 from manage.effects.verdict import Verdict
 from manage.effects.watching import ChangeWatch
@@ -50,16 +44,18 @@ _ALL_AVAILABLE = (Goal(Wanted.AVAILABLE),)
 _NO_STATUS = "the CIB has no status. To save a CIB that includes the status, use 'cibadmin --query'"
 
 
-class ApplyRun:
-    """One run of `apply`. `report` is also valid after a failure."""
+class ApplyRun(Dialogue):
+    """One run of `apply`. `result` is also valid after a failure."""
 
     def __init__(
         self, backend: Backend, file: DeclaredFile, options: ApplyOptions, on_message: Callable[[ApplyMessage], None]
     ) -> None:
         self._backend, self._file, self._options, self._on_message = backend, file, options, on_message
-        self._first_cib: Element | None = None
+        self._planned_on: Element | None = None
+        """The CIB with which the file was compared."""
         self._sent: set[str] = set()
-        self.report = ApplyReport()
+        self.stop_limit_s = options.limit_s
+        self.result = ApplyReport()
 
     def run(self) -> None:
         """Check or apply the file. Raises Failure."""
@@ -72,66 +68,85 @@ class ApplyRun:
                 "apply needs read access to the whole CIB, but your ACLs hide part of it. To change individual "
                 "objects, use 'crm configure load update'",
             )
-        if options.check:
-            if (change := self._prepare(current := read_cib(backend))) is not None:
-                self._predict(WorkingCopy.between(current, change.cib))
-        elif backend.is_dry_run:
-            switch_configuration(backend, self._prepare, None, force=options.force)
-        else:
-            watch = ChangeWatch(backend) if options.wait else None
-            await_stop = self._await_stop if options.stop_removed else None
-            change = switch_configuration(backend, self._prepare, await_stop, force=options.force)
-            self.report.applied = change is not None
-            if change is not None and options.names_interruptions:
-                self._send("warning", interruption_warnings(change))
-            if watch is not None:
-                self._verify(change, watch)
+        watch = ChangeWatch(backend) if options.wait and not (options.check or backend.is_dry_run) else None
+        with intending("applied a configuration file"):
+            review = None if (edit := self._plan()) is None else self._change(edit)
+        if review is None:
+            self.result.result, self.result.diff = "unchanged", ""
+        elif options.check:
+            self._predict(review)
+        elif not backend.is_dry_run:
+            self.result.applied = True
+            if options.names_interruptions and review.effects is not None:
+                self._send("warning", review.effects.warnings)
+        if watch is not None:
+            self._verify(review, watch)
 
-    def _prepare(self, current: Element) -> WorkingCopy | None:
-        """Compute, show and check the change to a CIB. This is repeated if the CIB changes before the write."""
-        report, options, is_first = self.report, self._options, self._first_cib is None
+    def _plan(self) -> WorkingCopy | None:
+        """Return the edit that makes the current configuration equal to the file, or None if they are equal."""
+        self._planned_on = current = read_cib(self._backend)
         cib, unfinished = without_temporary_stops(current)
-        plan = plan_apply(self._file, cib, discard=options.discard, obscure=options.obscure)
-        if self._first_cib is None:
-            self._first_cib = cib
-            self._send("warning", (f"{each.text}; this change ends that stop" for each in unfinished))
-        elif plan.change is not None:
-            names = declared_differences(self._first_cib, cib)
-            if names := names + [each.text for each in plan.lost if each not in report.overridden]:
-                raise Failure(
-                    exit_codes.TRY_AGAIN,
-                    f"{self._file.name} was not applied, because another client changed {', '.join(names)} at the "
-                    "same time. Review the difference with --check, then try again",
-                )
+        plan = plan_apply(self._file, cib, discard=self._options.discard, obscure=self._options.obscure)
+        self._send("warning", (f"{each.text}; this change ends that stop" for each in unfinished))
         if self._backend.live and is_false(cib.get("have-quorum")):
             self._send("warning", ["this node has no quorum, so its copy of the configuration may be outdated"])
-        report.kept, report.overridden = plan.kept, plan.lost
+        self.result.kept = plan.kept
+        self.result.overridden = plan.lost
         self._send("info", [*plan.notices, *(f"keeping {each.text}" for each in plan.kept)])
         self._send("warning", self._file.warnings)
         self._send("warning", (f"this change removes or overrides {each.text}" for each in plan.lost))
-        if plan.change is None and not unfinished:
-            report.result, report.diff = "unchanged", ""
-            return None
-        change = plan.change or WorkingCopy(cib)
-        self._check_objects(change)
-        labels = self._backend.name, self._file.name
-        lines = exact_differences(current if is_first else cib, change.cib, labels, options.obscure)
-        report.result, report.diff = "changed", "".join(f"{line}\n" for line in lines)
-        if is_first and (options.check or not self._backend.is_dry_run):  # A dry run prints its own diff.
-            self._send("output", [report.diff])
-        self._check_impact(change)
-        return change
+        if unfinished:
+            return WorkingCopy.between(current, cib if plan.change is None else plan.change.cib)
+        return plan.change
 
-    def _check_objects(self, change: WorkingCopy) -> None:
-        reject_oversized(change, self._file.name)
-        errors, options = [], self._options
-        for each in find_problems(change, self._backend, options.checks, since_base=True, as_live=options.check):
-            if each.severity == "error" and not options.force:
-                errors.append(self._with_position(each, change))
-            else:
-                self._send("warning", [self._with_position(each, change)])
-        if errors:
-            raise _error(f"{self._file.name} has errors and was not applied", errors)
+    def _change(self, edit: WorkingCopy) -> Review | None:
+        """Commit the edit, or only review it for --check. Return None if it changes nothing."""
+        backend, options, name = self._backend, self._options, self._file.name
+        reject_oversized(edit, name)
+        try:
+            return (rehearse_change if options.check else make_change)(
+                backend, edit, options.checks, self, force=options.force
+            )
+        except Conflict as error:
+            raise self._concurrent_edit(error.objects) from None
+        except ChangeRejected as error:
+            if error.cause == "removal":
+                raise self._removal_error(error.review) from None
+            errors = (self._with_position(each, error.review.change) for each in error.review.errors)
+            raise _error(f"{name} has errors and was not applied", errors) from None
+
+    def report(self, review: Review) -> None:
+        """Show the warnings and the diff. A file declares the whole configuration, so any other edit is a conflict."""
+        change, options = review.change, self._options
+        assert self._planned_on is not None
+        if change.base is not self._planned_on and (names := declared_differences(self._planned_on, change.base)):
+            raise self._concurrent_edit(names)
+        warnings = (each for each in review.problems if options.force or each not in review.errors)
+        self._send("warning", (self._with_position(each, change) for each in warnings))
+        if review.errors and not options.force:
+            return
+        lines = exact_differences(change.base, change.cib, (self._backend.name, self._file.name), options.obscure)
+        is_first = not self.result.diff
+        self.result.result = "changed"
+        self.result.diff = "".join(f"{line}\n" for line in lines)
+        if is_first and (options.check or not self._backend.is_dry_run):  # A dry run prints its own diff.
+            self._send("output", [self.result.diff])
+        if not options.force:
+            reject_other_cluster(change, self._file.name)
+        self._check_impact(review)
+
+    def accepts_removal(self, review: Review) -> bool:
+        return self._options.stop_removed and not (review.removals and review.removals.unmanaged)
+
+    def show_progress(self, text: str) -> None:
+        self._on_message(ApplyMessage("info", text))
+
+    def _concurrent_edit(self, names: list[str]) -> Failure:
+        return Failure(
+            exit_codes.TRY_AGAIN,
+            f"{self._file.name} was not applied, because another client changed {', '.join(names)} at the "
+            "same time. Review the difference with --check, then try again",
+        )
 
     def _with_position(self, problem: Report, change: WorkingCopy) -> str:
         element = change.index.with_id(problem.id)
@@ -139,102 +154,89 @@ class ApplyRun:
         line = next(filter(None, (self._file.line_of(object_id(each)) for each in around)), 0)
         return problem.at(line).of_file(self._file.name).sentence()
 
-    def _check_impact(self, change: WorkingCopy) -> None:
-        if not self._options.force:
-            reject_other_cluster(change, self._file.name)
-        self._check_removals(change)
-        if self._options.may_interrupt is not None:
-            if change.base.find("status/node_state") is None:
-                raise _error(f"apply: cannot check --may-interrupt, because {_NO_STATUS}")
-            effects = self._effects(change)
-            self._record_interruptions(effects)
-            reject_interruptions(change, effects, self._options.may_interrupt, self._file.name)
-
-    def _check_removals(self, change: WorkingCopy) -> None:
-        removals, backend, options = removals_of(change), self._backend, self._options
-        if removals.running and options.stop_removed and not (backend.live or options.check or backend.is_dry_run):
+    def _check_impact(self, review: Review) -> None:
+        backend, options = self._backend, self._options
+        running = review.removals.running if review.removals else []
+        if running and options.stop_removed and not (backend.live or options.check or backend.is_dry_run):
             raise _error(
-                f"apply: cannot stop {', '.join(removals.running)}, because {backend.name} is not a running "
+                f"apply: cannot stop {', '.join(running)}, because {backend.name} is not a running "
                 "cluster. Apply the file to the live cluster, or use --check"
             )
-        active = [] if options.stop_removed else [*removals.running, *removals.fence_devices]
-        if not options.force:
-            reject_unmanaged(removals)
-            if active:
-                advice = (
-                    "Stop resources before you remove or rename them, or add --stop-removed. Entering or leaving a "
-                    "bundle or a globally unique clone counts as renaming"
-                )
-                raise _error(f"{self._file.name} was not applied: {not_configured(active)}. {advice}")
-        elif names := [*active, *removals.unmanaged]:
-            self._send("warning", [predict_removal(names, change.document).of_all])
+        if review.removals and options.force and not self.accepts_removal(review):
+            self._send("warning", [review.removal_summary])
+        elif review.removals and not backend.live and not self.accepts_removal(review):
+            raise self._removal_error(review)  # A CIB file with a status gets the verdict of its cluster.
+        if options.may_interrupt is not None:
+            if review.change.base.find("status/node_state") is None or review.effects is None:
+                raise _error(f"apply: cannot check --may-interrupt, because {_why_unpredictable(review)}")
+            self._record_interruptions(review.effects)
+            reject_interruptions(review.change, review.effects, options.may_interrupt, self._file.name)
 
-    def _effects(self, change: WorkingCopy) -> PredictedEffects:
-        if self._options.stop_removed and (running := removals_of(change).running):
-            return PredictedEffects(change.base, with_stopped(change.base, running).cib, change.cib)
-        return PredictedEffects(change.base, change.cib)
+    def _removal_error(self, review: Review) -> Failure:
+        if review.removals and review.removals.unmanaged:
+            return _unmanaged_error(review.removals.unmanaged)
+        advice = (
+            "Stop resources before you remove or rename them, or add --stop-removed. Entering or leaving a "
+            "bundle or a globally unique clone counts as renaming"
+        )
+        return _error(f"{self._file.name} was not applied: {describe_removed(review.unconfirmed_removals)}. {advice}")
 
     def _record_interruptions(self, effects: PredictedEffects) -> None:
-        self.report.interrupts = sorted(
-            {*self.report.interrupts, *(base_name(e.subject) for e in effects.interruptions)}
-        )
+        self.result.interrupts = sorted({base_name(each.subject) for each in effects.interruptions})
 
-    def _predict(self, change: WorkingCopy) -> None:
-        """Report the actions, outages and new risks that a change would cause."""
-        try_change(self._backend, change, force=self._options.force)
-        if change.base.find("status/node_state") is None:
-            self._send("warning", [f"no effects were predicted, because {_NO_STATUS}"])
+    def _predict(self, review: Review) -> None:
+        """Report the outages, actions and new risks that a change would cause."""
+        if review.change.base.find("status/node_state") is None or review.effects is None:
+            self._send("warning", [f"no effects were predicted, because {_why_unpredictable(review)}"])
             return
-        report, effects = self.report, self._effects(change)
-        report.actions = planned_actions(effects.steps)
+        result, effects = self.result, review.effects
+        result.actions = planned_actions(effects.steps)
         self._record_interruptions(effects)
-        self._send("output", ["\n".join(map(format_step, effects.steps)) or "the cluster would take no action"])
-        report.down = _new_outages(effects.states_before, effects.verdict(_ALL_AVAILABLE).down)
-        report.risks = new_risks(effects.before, effects.after, gather(self._backend, replication=False), effects.at)
-        for each in report.down:
+        self._send("output", ["\n".join(line.text for line in preview_lines(effects))])
+        result.down = _new_outages(effects.states_before, effects.verdict(_ALL_AVAILABLE).down)
+        result.risks = risks_added_by(effects, gather(self._backend, replication=False))
+        for each in result.down:
             self._send("warning", [f"{each.resource} {'may' if each.pending else 'would'} be down: {each.reason}"])
-        self._send("warning", (f"after this change, {each.text}" for each in report.risks))
+        self._send("warning", (f"after this change, {each.text}" for each in result.risks))
 
-    def _await_stop(self, resources: list[str]) -> None:
-        self._on_message(ApplyMessage("info", f"stopping {', '.join(resources)} before the removal"))
-        wait_until_idle(self._backend, self._progress, int(self._options.limit_s * 1000))
-
-    def _verify(self, change: WorkingCopy | None, watch: ChangeWatch) -> None:
+    def _verify(self, review: Review | None, watch: ChangeWatch) -> None:
         """Wait for the services. If any fails, roll back on request and raise Failure."""
+        change = None if review is None else review.change
         try:
-            failures = self._await_services(change, watch)
+            failures = self._await_services(review, watch)
         except Failure as error:
             failures = [error.text]
-        details = (*(each.text for each in self.report.down), *failures)
+        details = (*(each.text for each in self.result.down), *failures)
         if not details:
             return
         if change is None:
             raise _error(f"the configuration matches {self._file.name}, but not all services run", details)
         text = (
-            f"{self._file.name} was applied, but {'not all services run' if self.report.down else 'failures occurred'}"
+            f"{self._file.name} was applied, but {'not all services run' if self.result.down else 'failures occurred'}"
         )
         if not self._options.rollback:
             raise _error(text, details)
-        if not failures and not _is_caused_by(change, watch.before, self.report.down):
+        if not failures and not _is_caused_by(change, watch.before, self.result.down):
             why = "those services were already down before it was applied"
             raise _error(f"{text}. The change was not rolled back, because {why}", details)
         self._on_message(ApplyMessage("error", text, details))
         self._roll_back(change)
 
-    def _await_services(self, change: WorkingCopy | None, watch: ChangeWatch) -> list[str]:
+    def _await_services(self, review: Review | None, watch: ChangeWatch) -> list[str]:
         """Wait for the services and for the settling period. Record the outages, and return the other failures."""
+        change = None if review is None else review.change
         verdict = watch.wait(_ALL_AVAILABLE, self._progress, self._options.limit_s)
         failures = verdict.mishaps if change is not None else []
         has_failed = failures or (
             verdict.down and (change is None or _is_caused_by(change, watch.before, verdict.down))
         )
-        if not has_failed and (seconds := self._settling_period(change, verdict)):
+        if not has_failed and (seconds := self._settling_period(review, verdict)):
             self._send("info", [f"watching the services for {seconds:g} s"])
             observed = watch.observe(_ALL_AVAILABLE, seconds)
             failures = [*observed.mishaps, *observed.failed_monitors]
             # A crashing service may never let the cluster become idle.
             verdict = observed if failures else watch.wait(_ALL_AVAILABLE, self._progress, self._options.limit_s)
-        self.report.down = verdict.down
+        self.result.down = verdict.down
         if change is not None:
             self._send(
                 "warning", (each for each in (*verdict.failed_monitors, *verdict.unserved) if each not in failures)
@@ -242,12 +244,12 @@ class ApplyRun:
             self._send("info", verdict.others)
         return failures
 
-    def _settling_period(self, change: WorkingCopy | None, verdict: Verdict) -> float:
+    def _settling_period(self, review: Review | None, verdict: Verdict) -> float:
         """Return how long to watch the services, and warn about started resources that no monitor checks by then."""
         seconds = self._options.settle_s
-        if change is None or seconds == 0 or (seconds is None and not self._options.rollback):
+        if review is None or review.effects is None or seconds == 0 or (seconds is None and not self._options.rollback):
             return seconds or 0
-        started = {base_name(step.subject) for step in self._effects(change).steps if step.brings_up}
+        started = {base_name(step.subject) for step in review.effects.steps if step.brings_up}
         parts = (part for each in verdict.after.status.services for part in each.parts)
         intervals = {part.name: part.interval_ms / 1000 for part in parts if not started.isdisjoint(part.primitives)}
         if seconds is None:
@@ -260,23 +262,16 @@ class ApplyRun:
 
     def _roll_back(self, change: WorkingCopy) -> None:
         """Undo only this run's change, and raise Failure with the result."""
-
-        def prepare(current: Element) -> WorkingCopy:
-            cib, _ = without_temporary_stops(current)
-            reverse, _ = reversed_change(change.base, change.cib, cib)
-            undone = WorkingCopy.between(cib, rebased(reverse, cib).root)
-            reject_unmanaged(removals_of(undone))
-            return undone
-
+        reverse, _ = reversed_change(change.base, change.cib, read_cib(self._backend))
         try:
-            switch_configuration(self._backend, prepare, self._await_stop, force=self._options.force)
+            make_change(self._backend, reverse, dialogue=_Rollback(self), force=self._options.force)
         except Conflict as error:
             raise _error(
                 f"the change was not rolled back, because another client has since changed {', '.join(error.objects)}"
             ) from None
         except Failure as error:
             raise _error(f"the rollback failed: {error.text}", error.details) from None
-        self.report.rolled_back = True
+        self.result.rolled_back = True
         try:
             # A cleanup before the restart would erase the record that the service runs with the wrong parameters.
             wait_until_idle(self._backend, self._progress, int(self._options.limit_s * 1000))
@@ -296,6 +291,32 @@ class ApplyRun:
             if text not in self._sent:
                 self._sent.add(text)
                 self._on_message(ApplyMessage(level, text))
+
+
+class _Rollback(AcceptingRemovals):
+    """The dialogue of --rollback, which stops the resources that the file has added."""
+
+    def __init__(self, run: ApplyRun) -> None:
+        self._run = run
+        self.stop_limit_s = run.stop_limit_s
+
+    def report(self, review: Review) -> None:
+        if review.removals and review.removals.unmanaged:
+            raise _unmanaged_error(review.removals.unmanaged)
+
+    def show_progress(self, text: str) -> None:
+        self._run.show_progress(text)
+
+
+def _unmanaged_error(names: list[str]) -> Failure:
+    return _error(
+        "cannot remove resources that are unmanaged, in maintenance or in an unknown state: "
+        f"{', '.join(names)}. Let the cluster manage them again first"
+    )
+
+
+def _why_unpredictable(review: Review) -> str:
+    return _NO_STATUS if review.change.base.find("status/node_state") is None else "the configuration is invalid"
 
 
 def _new_outages(before: ServiceStates, down: list[DownResource]) -> list[DownResource]:

@@ -7,6 +7,8 @@ from cib.patches.diff import compare_by_journal
 from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.xml import Element, children, clone, to_canonical, without_status
+from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend, read_cib
 from manage.configuration.merge_documents import merged
 from manage.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
@@ -15,15 +17,12 @@ from manage.configuration.working_copy import WorkingCopy
 _NAMES_SHOWN = 6
 
 
-class Conflict(Exception):
+class Conflict(Failure):
     """Another writer changed the same objects after the working copy was read. `objects` names them."""
 
     def __init__(self, objects: list[str]) -> None:
-        super().__init__(
-            "conflicting changes were committed while you were editing: "
-            + ", ".join(objects)
-            + ". To discard your changes and reload the configuration, run 'refresh'"
-        )
+        text = f"conflicting changes were committed while you were editing: {', '.join(objects)}"
+        super().__init__(exit_codes.TRY_AGAIN, text)
         self.objects = objects
 
 

@@ -1,8 +1,9 @@
-"""Pre-commit checks of a working copy: errors, removed running resources and the predicted actions."""
+"""The checks of a configuration and of a change to it."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -10,20 +11,23 @@ from msgspec.structs import replace
 from cib.checking.ignored_settings import check_ignored_settings
 from cib.configuration import voteless_nodes
 from cib.document import Document
-from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.scalars import interval_ms_or
 from cib.values.validation_reports import Report
+from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings, check_agents
-from manage.configuration.predicted_actions import format_step, interruptions, steps_of
-from manage.configuration.resources_check import check_resources, missing_monitors
-from manage.configuration.running_resource_removal import removed_running_primitives
-from manage.configuration.secrets_check import check_secrets
-from manage.configuration.values_check import INVALID_VALUE, check_values, interrupts_service, tolerate_harmless
+from manage.configuration.agents_check import SHORT_TIMEOUT, AgentSource, as_warnings, check_agents
+from manage.configuration.resources_check import check_for_cluster, check_resources, missing_monitors
+from manage.configuration.secrets_check import MASKED, NOT_STORED, check_secrets, check_stored_secrets
+from manage.configuration.values_check import INVALID_VALUE, check_values
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
+
+if TYPE_CHECKING:
+    from manage.configuration import node_addresses
+else:
+    node_addresses = on_demand("manage.configuration.node_addresses", preload=False)
 
 _META_VALUE = "meta.value"
 _HARMFUL = (INVALID_VALUE, _META_VALUE, "agent.unique", "agent.address")
@@ -41,25 +45,76 @@ class CheckPolicy(Struct, frozen=True):
     """Whether to warn about new resources without a monitor."""
     strict_values: bool = False
     """Whether an invalid parameter value is an error even if the change interrupts no service."""
+    strict_loops: bool = False
+    """Whether a colocation loop is an error. Such loops work in Pacemaker, and occur in its users' scripts."""
+    as_live: bool = False
+    """Whether a CIB file gets the errors that a cluster would report, except for missing agents."""
+    agent_source: AgentSource | None = None
+    """Set if the backend is a copy of this machine's live CIB. It replaces the connection to the cluster."""
+    stores_secrets: bool = False
+    """Whether the caller stores the missing secrets before the commit."""
+    stops_all_removed: bool = False
+    """Whether removed resources are stopped even if the new configuration would leave them running."""
+    overridden: tuple[Report, ...] = ()
+    """The errors that the user has already overridden. They are not reported again."""
 
 
-def find_problems(
-    copy: WorkingCopy, backend: Backend, policy: CheckPolicy, *, since_base: bool, as_live: bool = False
+def check_configuration(copy: WorkingCopy, backend: Backend, policy: CheckPolicy) -> list[Report]:
+    """Return all errors and warnings of a configuration."""
+    reports = problems(copy, agents=_check_resources(copy, backend, policy, whole=True))
+    return _with_loop_errors(reports, policy) if policy.strict_loops else reports
+
+
+def check_change(
+    change: WorkingCopy, backend: Backend, policy: CheckPolicy, interrupts_service: Callable[[], bool]
 ) -> list[Report]:
-    """Return the results of `check_resources`, `check_secrets` and `problems` for a working copy."""
-    whole = not since_base
-    reports = check_resources(copy, backend, whole=whole, as_live=as_live) if policy.agents else []
+    """Return the errors and warnings that a change introduces. Earlier errors are repeated as warnings.
+
+    A script may create a resource with a placeholder, and set the real value with its next command. An invalid
+    parameter value is therefore only a warning if the change interrupts no service.
+    """
+    reports = _check_resources(change, backend, policy, whole=False)
+    has_invalid_value = any(each.code == INVALID_VALUE and each.severity == "error" for each in reports)
+    if has_invalid_value and not policy.strict_values and not interrupts_service():
+        reports = [replace(each, severity="warning") if each.code == INVALID_VALUE else each for each in reports]
+    reports = _with_loop_errors(problems(change, since_base=True, agents=reports), policy)
+    return [each for each in reports if each not in policy.overridden]
+
+
+def can_be_overridden(errors: list[Report]) -> bool:
+    """Return whether a change with these errors may be forced. Nothing may store a mask in place of a secret."""
+    return all(each.code != MASKED for each in errors)
+
+
+def _check_resources(copy: WorkingCopy, backend: Backend, policy: CheckPolicy, *, whole: bool) -> list[Report]:
+    """Check all resources, or only the changed ones, against their agents and the stored secrets."""
+    reports: list[Report] = []
+    if policy.agents and policy.agent_source is not None:
+        reports = check_for_cluster(copy, policy.agent_source, node_addresses.known_locally, whole=whole)
+    elif policy.agents:
+        reports = check_resources(copy, backend, whole=whole, as_live=policy.as_live)
     if policy.relaxed:
         reports = as_warnings(reports)
-    elif not policy.strict_values:
-        reports = tolerate_harmless(copy, reports)
     if policy.agents and (whole or policy.monitors):
         reports += missing_monitors(copy, whole=whole)
     reports += check_secrets(copy, backend)
-    return problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
+    if policy.agent_source is not None:
+        reports += check_stored_secrets(copy)
+    omitted = (SHORT_TIMEOUT, NOT_STORED) if policy.stores_secrets else (SHORT_TIMEOUT,)
+    return [each for each in reports if each.code not in omitted]
 
 
-def check_single_change(copy: WorkingCopy, backend: Backend) -> list[Report]:
+def _with_loop_errors(reports: list[Report], policy: CheckPolicy) -> list[Report]:
+    """Turn the warnings about constraint loops into errors."""
+    return [
+        replace(each, severity="error")
+        if each.code == "constraint.loop" and (policy.strict_loops or each.element != "rsc_colocation")
+        else each
+        for each in reports
+    ]
+
+
+def check_single_change(copy: WorkingCopy, backend: Backend, interrupts_service: Callable[[], bool]) -> list[Report]:
     """Check the result of a command that sets or deletes one value of a resource.
 
     Scripts pass through states that a commit would reject. A problem is therefore an error only if the change
@@ -72,7 +127,7 @@ def check_single_change(copy: WorkingCopy, backend: Backend) -> list[Report]:
     found += check_values(copy, missing=True)
     reports = [each for each in problems(copy, True, found) if each.code not in _NOT_ABOUT_VALUES]
     is_harmful = [each.code in _HARMFUL and (each.severity == "error" or each.code == _META_VALUE) for each in reports]
-    is_strict = any(is_harmful) and interrupts_service(copy)
+    is_strict = any(is_harmful) and interrupts_service()
     return [
         replace(each, severity="error" if is_strict and harms else "warning")
         for each, harms in zip(reports, is_harmful, strict=True)
@@ -101,34 +156,6 @@ def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] |
 def _reports(cib: Element) -> list[Report]:
     document = Document(cib)
     return [*verify(document), *check_ignored_settings(cib), *check_likely_mistakes(document)]
-
-
-def stopped_by(copy: WorkingCopy, backend: Backend) -> list[str]:
-    """Return the running resources that a commit of the working copy would remove from the configuration.
-
-    Resources that the user explicitly deleted with force are omitted.
-    """
-    return (
-        removed_running_primitives(copy.base, copy.root, copy.confirmed_removals) if backend.live else []
-    )  # a file runs nothing
-
-
-class Consequences(Struct, frozen=True):
-    """Descriptions of the actions that the cluster will take if a working copy is committed."""
-
-    plan: tuple[str, ...]
-    interruptions: tuple[str, ...]
-    """The planned actions that result from the changes and interrupt a running resource."""
-
-
-def consequences(copy: WorkingCopy) -> Consequences:
-    """Run the scheduler to predict the effects of a commit. An unusable configuration gives an empty result."""
-    try:
-        plan = steps_of(copy.document)
-    except CibError:
-        return Consequences((), ())
-    before = steps_of(Document(copy.base)) if plan else []
-    return Consequences(tuple(map(format_step, plan)), tuple(map(format_step, interruptions(plan, before))))
 
 
 _BUILT_IN = ("#uname", "#id", "#kind", "#is_dc", "#cluster-name", "#site-name", "#role")

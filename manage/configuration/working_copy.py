@@ -109,6 +109,8 @@ class WorkingCopy:
         """Messages about the side effects of edits. The caller clears the list after displaying it."""
         self.confirmed_removals: set[str] = set()
         """Primitives that were deleted with force or renamed. A commit does not ask again if they are running."""
+        self.intent = ""
+        """How the history describes the commit, if its diff does not show the purpose."""
         self._pending_comments: list[str] = []
         self.loading: Loading | None = None
         """Set while a bulk load is in progress."""

@@ -10,27 +10,43 @@ from crmsh.invocation.terminal_messages import has_colours
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import is_attended
 from ipc.files.node_directories import NodeDirectories
+from manage.change.review import Review
 from manage.configuration.archived_versions import author_of_change
 from manage.configuration.commit import short_list, touched_names
 from manage.configuration.conflict_resolution import ObjectConflict, conflicts_of, rebase
 from manage.configuration.show import text_of
 from manage.configuration.three_way_merge import MergeSide
 from manage.configuration.working_copy import WorkingCopy
-from manage.effects.affected_services import AffectedService
+from manage.effects.preview_lines import preview_lines
+from manage.effects.service_steps import AffectedService
 from manage.text_diff import exact_differences
 
 _DIFF_COLOURS = {"+": "32", "-": "31", "@": "36"}
 _NAME_COLUMNS_MAX = 28
 
 
-def print_review(session: ShellSession, change: WorkingCopy, services: list[AffectedService] | None) -> None:
+def print_review(session: ShellSession, review: Review) -> None:
     """Print the diff of a change, and the services that it affects."""
+    change = review.change
+    services = None if review.effects is None else review.effects.services
     diff = exact_differences(change.base, change.cib, ("current", "after the commit"), session.obscured)
     if has_colours(session.err_stream, session.display):
         diff = [f"\x1b[{_DIFF_COLOURS.get(line[:1], '0')}m{line}\x1b[0m" for line in diff]
     _print(session, [*diff, "", *_service_lines(services)])
     if session.backend.is_filtered():
         session.warning("ACLs hide part of the CIB from you, so the change may affect other services")
+
+
+def print_plan(session: ShellSession, review: Review) -> None:
+    """Print the cluster's reaction to a change, if there is one."""
+    for line in preview_lines(review.effects) if review.effects else ():
+        if line.kind != "nothing":
+            session.info(line.text)
+
+
+def plan_as_comments(review: Review) -> str:
+    """Return the cluster's reaction to a change as comments, so that a command's output remains valid crm syntax."""
+    return "\n".join(f"# {line.text}" for line in preview_lines(review.effects)) if review.effects else ""
 
 
 def _service_lines(services: list[AffectedService] | None) -> list[str]:
@@ -46,22 +62,22 @@ def _service_lines(services: list[AffectedService] | None) -> list[str]:
     return lines
 
 
-def can_resolve(session: ShellSession) -> bool:
+def _can_resolve(session: ShellSession) -> bool:
     """Return whether the user can be asked to resolve conflicts. -y, -n and -F never choose a version."""
     return not (session.force or session.agree or session.decline) and is_attended(session)
 
 
-def resolve_conflicts(session: ShellSession) -> WorkingCopy | None:
-    """Return the pending changes on top of the current CIB, or None if they conflict and the user cannot be asked.
+def resolve_conflicts(session: ShellSession) -> None:
+    """Ask which version of each conflicting object to keep, and move the pending changes onto the current CIB.
 
-    The user's choices become part of the session's working copy. Raises CommandError if the user cancels.
+    Raises CommandError if the user cancels or cannot be asked.
     """
-    current, conflicts = session.read_cib(), list[ObjectConflict]()
+    if not _can_resolve(session):
+        text = "not committed: the changes conflict with another commit. To choose, commit on a terminal"
+        raise CommandError(f"{text}, without -y, -n or -F", conflict_details(session))
+    current = session.read_cib()
 
     def choose(conflict: ObjectConflict) -> MergeSide:
-        conflicts.append(conflict)
-        if not can_resolve(session):
-            return "theirs"
         _print(session, _conflict_lines(session, conflict, current))
         answer = session.choose(f"Which version of {conflict.name} do you keep?", ("mine", "theirs"), "cancel")
         if not answer:
@@ -69,13 +85,9 @@ def resolve_conflicts(session: ShellSession) -> WorkingCopy | None:
         return "yours" if answer == "mine" else "theirs"
 
     change = rebase(session.copy, current, choose)
-    if conflicts and not can_resolve(session):
-        return None
-    if conflicts:
-        change.note_step("all changes before the conflict")
-        session.restore_copy(change)
-        session.needs_review = True
-    return change
+    change.note_step("all changes before the conflict")
+    session.restore_copy(change)
+    session.needs_review = True
 
 
 def catch_up(session: ShellSession) -> None:

@@ -26,19 +26,16 @@ from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
-from manage.cib_backend import Backend, BackendError
+from manage.cib_backend import Backend
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.secrets_check import check_secrets
-from manage.configuration.shadow_commit import Replacement, commit_shadow, plan_replacement
+from manage.configuration.shadow_commit import plan_replacement
 from manage.text_diff import configuration_differences
 
 if TYPE_CHECKING:
-    from crmsh.levels.configuration import change_review, cib_edits
-    from manage.effects import affected_services
+    from crmsh.levels.configuration import cib_edits, configure_commit
 else:
-    change_review = on_demand("crmsh.levels.configuration.change_review")
-    affected_services = on_demand("manage.effects.affected_services")
+    configure_commit = on_demand("crmsh.levels.configuration.configure_commit")
     cib_edits = on_demand("crmsh.levels.configuration.cib_edits")
 
 LIVE, UNNAMED = "live", "tmp"
@@ -170,39 +167,15 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
     live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
     plan = plan_replacement(root, live)
-    problems = check_secrets(plan.change, live)
-    if not session.force and (errors := [each for each in problems if each.severity == "error"]):
-        raise CommandError(f"'{name}' was not written", tuple(each.sentence() for each in errors))
-    for problem in problems:
-        session.warning(problem.sentence())
-    if not _confirm(session, plan):
-        raise CommandError(f"'{name}' was not written")
-    try:
-        written = commit_shadow(root, live, session.force)
-    except BackendError as error:
-        raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
-    for warning in written.warnings:
+    review = configure_commit.commit_shadow(session, live, plan.change, name)
+    for warning in plan.warnings:
         session.warning(warning)
     if isinstance(live, DryRunBackend):
         session.report(*live.take_report())
         return
-    if not session.interactive:
-        name_interruptions(session, plan.change, live)
+    if review is not None and not session.interactive:
+        name_interruptions(session, review, live)
     session.info(f"committed '{name}' shadow CIB to the cluster")
-
-
-def _confirm(session: ShellSession, plan: Replacement) -> bool:
-    """Return whether to commit a shadow CIB. At the prompt, review it first, because it reverts later commits."""
-    is_reviewed = session.interactive and not session.dry_run and plan.change.changed
-    if is_reviewed:
-        change_review.print_review(session, plan.change, affected_services.affected_services(plan.change))
-    if (fate := plan.removal()) is None:
-        return not is_reviewed or session.confirm("Replace the cluster's configuration?", default=True)
-    # Default to yes: a script that prepared a shadow CIB intends the change.
-    agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
-    if agreed and fate.of_those_left:
-        session.warning(fate.of_those_left)
-    return agreed
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:

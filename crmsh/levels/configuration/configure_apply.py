@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
-from crmsh.levels.configuration.configure_commit import check_policy
+from msgspec.structs import replace
+
+from crmsh.levels.configuration.commit_dialogue import check_policy
 from crmsh.levels.configuration.configure_load_save import read_source
 from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, WAIT, CommandError, ShellSession
 from crmsh.levels.framework.command_progress import names_interruptions
@@ -43,7 +45,7 @@ def apply(session: ShellSession, arguments: list[str]) -> None:
         options = _options(session, given)
         file = DeclaredFile(read_source(name), "standard input" if name == "-" else name)
         procedure = ApplyRun(session.backend, file, options, partial(_print, session))
-        report = procedure.report
+        report = procedure.result
         procedure.run()
 
     try:
@@ -71,7 +73,7 @@ def _options(session: ShellSession, given: Parsed) -> ApplyOptions:
         stop_removed=given.has("stop-removed"),
         discard=given.has("discard"),
         force=session.force,
-        checks=check_policy(session),
+        checks=replace(check_policy(session), as_live=given.has("check"), stops_all_removed=given.has("stop-removed")),
         obscure=session.obscured,
         names_interruptions=names_interruptions(session, session.backend),
     )

@@ -7,13 +7,14 @@ import sys
 
 from msgspec import Struct
 
-from cib.tree.xml import to_line
-from crmsh.levels.configuration.configure_commit import report_problems, write_copy
+from crmsh.levels.configuration.change_review import plan_as_comments
+from crmsh.levels.configuration.commit_dialogue import ShellDialogue
+from crmsh.levels.configuration.configure_commit import commit_generated
 from crmsh.levels.configuration.generated_configuration import generated_configuration
-from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.command_framework import Cancelled, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
-from crmsh.shell.dry_run_backend import effects
 from ipc.size_limits import IMPORT_BYTES_MAX
+from manage.change.review import Review
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option, UsageError, parse
 from manage.common.text_files import piped
@@ -56,16 +57,12 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
     session.drop_copy()
     try:
         prepared = prepare_import(session.copy, sources, options.all("start-on"), is_live=session.backend.live)
-        proposal = prepared.proposal
         session.print_notices()
-        if session.json:
-            notes = [ImportNote(each.verdict.name.lower(), each.place, each.text) for each in proposal.remarks]
-            session.report(generated_configuration(session))
-            session.report(ImportNotes(notes, [str(file.path) for file in proposal.files]))
-        else:
-            session.out(_preview(session, proposal))
-        session.out_stream.flush()
-        if _commit(session, prepared) and prepared.bans:
+        count = len(changed_objects(session.copy))
+        refusal = "nothing was imported: fix the errors, or use 'crm -F'"
+        commit_generated(session, _ImportDialogue(session, prepared), force=session.force, refusal=refusal)
+        session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")
+        if prepared.bans and not session.dry_run:
             _finish_start(session, prepared.plan, prepared.bans)
     finally:
         session.drop_copy()
@@ -78,10 +75,42 @@ def _source(word: str) -> Source:
     return Source(name, piped(sys.stdin, IMPORT_BYTES_MAX) if name == "-" else read_file(name, IMPORT_BYTES_MAX), node)
 
 
-def _preview(session: ShellSession, proposal: Proposal) -> str:
-    copy = session.copy
-    text = text_of(copy, changed_objects(copy), session.style, session.obscured) + format_preview_notes(proposal)
-    return text + "#\n" + "".join(f"# {line}\n" for line in effects(to_line(copy.base).encode(), copy.text.encode()))
+class _ImportDialogue(ShellDialogue):
+    """Prints the converted configuration, checks the nodes, and installs the files before the commit."""
+
+    def __init__(self, session: ShellSession, prepared: PreparedImport) -> None:
+        super().__init__(session, self._prepare_nodes)
+        self._prepared = prepared
+        self._is_printed = False
+
+    def report(self, review: Review) -> None:
+        if not self._is_printed:
+            _print_preview(self._session, self._prepared.proposal, review)
+            self._is_printed = True
+        super().report(review)
+
+    def _prepare_nodes(self, review: Review) -> None:
+        session, prepared = self._session, self._prepared
+        _report_readiness(session, prepared)
+        if not session.dry_run:
+            if (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
+                raise Cancelled("nothing was imported")
+            install_files(prepared, review.change.member_names())
+        if prepared.proposal.files and not session.backend.live:
+            session.warning(
+                f"{session.backend.name} is not the live CIB, so the files listed above were not installed on any node"
+            )
+
+
+def _print_preview(session: ShellSession, proposal: Proposal, review: Review) -> None:
+    if session.json:
+        notes = [ImportNote(each.verdict.name.lower(), each.place, each.text) for each in proposal.remarks]
+        session.report(generated_configuration(session, review))
+        session.report(ImportNotes(notes, [str(file.path) for file in proposal.files]))
+    else:
+        text = text_of(session.copy, changed_objects(session.copy), session.style, session.obscured)
+        session.out(f"{text}{format_preview_notes(proposal)}#\n{plan_as_comments(review)}\n")
+    session.out_stream.flush()
 
 
 def _report_readiness(session: ShellSession, prepared: PreparedImport) -> None:
@@ -93,28 +122,6 @@ def _report_readiness(session: ShellSession, prepared: PreparedImport) -> None:
         raise CommandError(text, tuple(f"  {line}" for line in found.problems))
     for line in found.problems:
         session.warning(line)
-
-
-def _commit(session: ShellSession, prepared: PreparedImport) -> bool:
-    """Check and commit the import. Return False for a dry run, or if the user declines."""
-    failed = session.failed
-    if report_problems(session, since_base=True) and not session.force:
-        raise CommandError("nothing was imported: fix the errors, or use 'crm -F'")
-    session.failed = failed
-    _report_readiness(session, prepared)
-    if not session.dry_run and (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
-        session.info("nothing was imported")
-        return False
-    if not session.dry_run:
-        install_files(prepared, session.copy.member_names())
-    if prepared.proposal.files and not session.backend.live:
-        session.warning(
-            f"{session.backend.name} is not the live CIB, so the files listed above were not installed on any node"
-        )
-    count = len(changed_objects(session.copy))
-    write_copy(session, session.force)
-    session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")
-    return not session.dry_run
 
 
 def _finish_start(session: ShellSession, plan: active_nodes.StartPlan, bans: dict[str, list[str]]) -> None:

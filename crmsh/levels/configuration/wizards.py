@@ -9,15 +9,24 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct, to_builtins
 
-from cib.tree.xml import to_line
-from crmsh.levels.configuration.configure_commit import report_problems, write_copy
+from crmsh.levels.configuration.change_review import plan_as_comments
+from crmsh.levels.configuration.commit_dialogue import ShellDialogue, print_problems
+from crmsh.levels.configuration.configure_commit import commit_generated, review_pending
 from crmsh.levels.configuration.generated_configuration import generated_configuration
-from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.framework.command_framework import (
+    Cancelled,
+    Command,
+    CommandError,
+    Completion,
+    Level,
+    ShellSession,
+    commands,
+)
 from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import REQUIRED, source
-from crmsh.shell.dry_run_backend import effects
 from ipc.lazy_import import on_demand
+from manage.change.review import Review
 from manage.common.option_parser import named_values
 from manage.configuration.sections import RESOURCES, kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
@@ -119,23 +128,16 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
         _, text = prepare(session, wizard, named_values(arguments[1:]))
         if not session.json:
             session.out(text)
-        errors = report_problems(session, since_base=True, stores_secrets=True)
+        review = review_pending(session, stores_secrets=True)
+        print_problems(session, review.problems)
         if session.json:
-            session.report(generated_configuration(session))
+            session.report(generated_configuration(session, review))
         else:
-            session.out(_effects(session))
-        if errors:
+            session.out(plan_as_comments(review))
+        if review.errors:
             raise CommandError("this configuration has errors")
     finally:
         session.drop_copy()
-
-
-def _effects(session: ShellSession) -> str:
-    """Return the actions that the cluster would take after a commit.
-
-    They are formatted as comments, so that the wizard's output remains valid crm configuration.
-    """
-    return "\n".join(f"# {line}" for line in effects(to_line(session.copy.base).encode(), session.copy.text.encode()))
 
 
 def run(session: ShellSession, arguments: list[str]) -> None:
@@ -149,20 +151,22 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     given = _ask_for_missing(session, wizard, named_values(words))
     try:
         filled, text = prepare(session, wizard, given, force=force)
-        if report_problems(session, since_base=True, stores_secrets=True) and not force:
-            raise CommandError("nothing was configured: fix the errors, or use force to commit despite them")
-        if session.interactive and not session.dry_run:
-            session.out(f"{text}{_effects(session)}")
-            if wizard.preparations:
-                session.info(f"the nodes must be prepared first: run 'crm script show {wizard.name}' for the steps")
-            if not session.confirm("Commit this configuration?"):
-                session.info("nothing was configured")
-                return
+
+        def confirm(review: Review) -> None:
+            if session.interactive and not session.dry_run:
+                session.out(f"{text}{plan_as_comments(review)}")
+                if wizard.preparations:
+                    advice = f"run 'crm script show {wizard.name}' for the steps"
+                    session.info(f"the nodes must be prepared first: {advice}")
+                if not session.confirm("Commit this configuration?"):
+                    raise Cancelled("nothing was configured")
+            store_secrets(session.backend, filled)
+
         made = _made(session)
         resources = (each for each in changed_objects(session.copy) if each.tag in RESOURCES)
         session.goals = [Goal(Wanted.AVAILABLE, object_id(each)) for each in resources]
-        store_secrets(session.backend, filled)
-        write_copy(session, force)
+        refusal = "nothing was configured: fix the errors, or use force to commit despite them"
+        commit_generated(session, ShellDialogue(session, confirm), force=force, refusal=refusal, stores_secrets=True)
         if not session.dry_run:
             session.info(f"configured: {made}")
     finally:
@@ -242,12 +246,15 @@ def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     step = {"shortdesc": "Configure cluster resources"}
     try:
         filled, text = prepare(session, wizard, given)
-        if report_problems(session, since_base=True, stores_secrets=True):
-            raise CommandError("this configuration has errors")
+        refusal = "this configuration has errors"
         if request[0] == "verify":
+            review = review_pending(session, stores_secrets=True)
+            print_problems(session, review.problems)
+            if review.errors:
+                raise CommandError(refusal)
             return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": text}]
-        store_secrets(session.backend, filled)
-        write_copy(session, session.force)
+        dialogue = ShellDialogue(session, lambda review: store_secrets(session.backend, filled))
+        commit_generated(session, dialogue, force=session.force, refusal=refusal, stores_secrets=True)
         return [{**step, "output": "", "rc": True}]
     finally:
         session.drop_copy()

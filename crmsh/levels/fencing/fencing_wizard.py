@@ -8,7 +8,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.configuration import fenceable_nodes
-from crmsh.levels.configuration.configure_commit import report_problems, write_copy
+from crmsh.levels.configuration.commit_dialogue import ShellDialogue
+from crmsh.levels.configuration.configure_commit import commit_generated
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from ipc.access.secret_masking import is_secret
@@ -25,6 +26,7 @@ from manage.actions.fence_device_setup import (
     questions,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
+from manage.change.review import Review
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
@@ -167,10 +169,12 @@ def _check_results(session: ShellSession, answers: list[DeviceAnswer], nodes: li
 def _configure(session: ShellSession) -> None:
     """Show the new configuration, ask for confirmation and commit it."""
     session.out(text_of(session.copy, changed_objects(session.copy), session.style))
-    if report_problems(session, since_base=True) and not session.force:
-        raise CommandError("nothing was configured: fix the errors, or use -F")
-    if not session.dry_run and not session.confirm("Commit this configuration and enable fencing?", default=True):
-        raise CommandError("nothing was configured")
-    write_copy(session, session.force)
+
+    def confirm(review: Review) -> None:
+        if not session.dry_run and not session.confirm("Commit this configuration and enable fencing?", default=True):
+            raise CommandError("nothing was configured")
+
+    refusal = "nothing was configured: fix the errors, or use -F"
+    commit_generated(session, ShellDialogue(session, confirm), force=session.force, refusal=refusal)
     if not session.dry_run:
         session.info("fencing is enabled; run 'crm cluster fence-test' to test the devices from every node")

@@ -25,6 +25,7 @@ from manage.cib_backend import Backend, read_cib
 from manage.language.word_splitting import Word
 
 if TYPE_CHECKING:
+    from cib.values.validation_reports import Report
     from crmsh.invocation.json_output import JsonOutput
     from crmsh.levels.framework import json_documents
     from crmsh.shell import external_programs
@@ -200,6 +201,8 @@ class ShellSession(Struct, eq=False):
     """Warnings about input that is missing from the pending changes, such as a line that the prompt rejected."""
     needs_review: bool = False
     """Whether the pending changes include some that the user did not type, such as a rollback."""
+    overridden_errors: tuple[Report, ...] = ()
+    """--atomic: the errors that an earlier `commit force` of the script has overridden."""
     autosave: Autosave | None = None
     """Set at the interactive prompt."""
     _copy: WorkingCopy | None = None

@@ -5,25 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from cib.errors import CibError
 from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from ipc.lazy_import import on_demand
 from ipc.tool_error import Failure
 from manage.actions import wait_idle
 from manage.actions.resource_restart import Recovered, RestartProgress
 from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, plans_of
+from manage.change.review import Review
 from manage.cib_backend import Backend
 from manage.effects.verdict import Verdict
 from manage.effects.watching import ChangeWatch
-
-if TYPE_CHECKING:
-    from manage.configuration.working_copy import WorkingCopy
-    from manage.effects import affected_services
-else:
-    affected_services = on_demand("manage.effects.affected_services")
 
 REPORTED_BYTES_MAX = 500_000
 """The largest CIB for which the outcome is reported without -w. The scheduler run would take too long above it."""
@@ -60,10 +53,10 @@ def names_interruptions(session: ShellSession, backend: Backend) -> bool:
     return backend.live and not (session.dry_run or session.silent) and session.err_stream.isatty()
 
 
-def name_interruptions(session: ShellSession, change: WorkingCopy, backend: Backend | None = None) -> None:
+def name_interruptions(session: ShellSession, review: Review, backend: Backend | None = None) -> None:
     """On a terminal, print the services that a committed change interrupts. `backend` defaults to the session's."""
-    if names_interruptions(session, backend or session.backend):
-        for sentence in affected_services.interruption_warnings(change):
+    if names_interruptions(session, backend or session.backend) and review.effects is not None:
+        for sentence in review.effects.warnings:
             session.warning(sentence)
 
 

@@ -8,6 +8,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from manage.actions.edit_configuration import read_copy
 from manage.actions.maintenance_end import interruptions_after_maintenance
+from manage.change.review import Review
 from manage.configuration.working_copy import WorkingCopy
 
 
@@ -15,15 +16,15 @@ def confirm_resuming(session: ShellSession, change: Callable[[WorkingCopy], obje
     """Try `change` on a copy of the live CIB, and pass the copy to `confirm_maintenance_end`."""
     if session.backend.live:
         change(copy := read_copy(session.backend))
-        confirm_maintenance_end(session, copy)
+        confirm_maintenance_end(session, Review(copy, session.backend))
 
 
-def confirm_maintenance_end(session: ShellSession, change: WorkingCopy) -> None:
+def confirm_maintenance_end(session: ShellSession, review: Review) -> None:
     """Raise CommandError if a change ends maintenance, and the user declines its interruptions.
 
     A single command never waits for an answer, because it may be part of a script that runs on a terminal.
     """
-    steps = interruptions_after_maintenance(change) if session.backend.live else []
+    steps = interruptions_after_maintenance(review) if session.backend.live else []
     for step in steps:
         session.warning(f"when maintenance ends, the cluster will {step.text}")
     has_answer = session.interactive or (session.decline and can_prompt(session))

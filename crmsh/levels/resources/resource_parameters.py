@@ -20,6 +20,7 @@ from manage.actions.resource_parameters import (
     get_parameter,
     set_parameter,
 )
+from manage.change.review import Review
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 
@@ -60,7 +61,7 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
         committed: list[WorkingCopy] = []
         edit_and_report(session, change)
         session.out("\n".join(done))
-        name_interruptions(session, committed[0])
+        name_interruptions(session, Review(committed[0], session.backend))
 
     return run
 

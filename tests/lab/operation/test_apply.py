@@ -17,7 +17,7 @@ WATCHES = (
     "crmsh/levels/configuration/configure_apply.py",
     "manage/apply/",
     "manage/effects/",
-    "manage/actions/configuration_switch.py",
+    "manage/change/operation.py",
     "manage/configuration/apply_plan.py",
     "docs/user/apply.md",
 )

@@ -4,9 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from ipc.tool_error import Failure
+from manage.change.operation import make_change
 from manage.cib_backend import FileBackend
-from manage.configuration.commit import commit
-from manage.configuration.shadow_commit import commit_shadow, plan_replacement
+from manage.configuration.shadow_commit import plan_replacement
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers import apply, procedure
 from manage.importers.proposal import NodeFile, Requirement, Source
@@ -26,11 +26,11 @@ def test_a_shadow_commit_keeps_a_promotion_score_that_changed_during_the_review(
     (tmp_path / "cib.xml").write_text(TWO_NODES)
     target, agent = FileBackend(str(tmp_path / "cib.xml")), WorkingCopy(copy.base)
     copy.delete(["web"])
-    assert plan_replacement(copy.cib, target).removal().of_all.startswith("web is running")
+    replacement = plan_replacement(copy.cib, target).change
     agent.enter("clone dbs db meta promotable=true")
     agent.enter("node alpha attributes master-db=1001")
-    commit(agent, target)
-    commit_shadow(copy.cib, target, force=False)
+    make_change(target, agent)
+    make_change(target, replacement)
     assert (b"master-db" in target.read(), b'primitive id="web"' in target.read()) == (True, False)
 
 

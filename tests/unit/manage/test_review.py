@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from manage.configuration.precommit_checks import consequences, problems, stopped_by
+from manage.change.review import Review
+from manage.configuration.precommit_checks import problems
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.manage.test_restarting import Cluster
@@ -20,10 +21,11 @@ def copy() -> WorkingCopy:
 def test_removing_a_running_resource_is_reported_as_an_interruption(copy: WorkingCopy, tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES)
-    assert stopped_by(copy, Cluster(path)) == []
+    assert Review(copy, Cluster(path)).unconfirmed_removals == []
     copy.delete(["vip"], False)
-    assert stopped_by(copy, Cluster(path)) == ["vip"]
-    assert any("vip" in sentence for sentence in consequences(copy).interruptions)
+    review = Review(copy, Cluster(path))
+    assert review.unconfirmed_removals == ["vip"]
+    assert "vip" in [step.subject for step in review.effects.interruptions]
 
 
 def test_only_new_problems_are_errors(copy: WorkingCopy) -> None:

@@ -377,7 +377,7 @@ class Raced(FileBackend):
 def test_a_concurrent_edit_is_a_conflict(site: Site) -> None:
     ran = site.apply(SITE.replace("fake=1", "fake=2"), backend=Raced(site, "resource param db set fake 3"))
     assert ran.failed
-    assert "another client changed db" in ran.err
+    assert "another client changed primitive db" in ran.err
     assert "fake=3" in site.show()
 
 

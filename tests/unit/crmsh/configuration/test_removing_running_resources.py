@@ -9,13 +9,14 @@ from typing import cast
 
 import pytest
 
-from cib.tree.xml import parse_xml
+from cib.tree.xml import serialise
 from crmd.client import Client
+from crmsh.levels.configuration import cib as cib_level
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from manage.cib_backend import FileBackend
-from manage.configuration.running_resource_removal import removed_running_primitives
+from manage.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 
@@ -23,13 +24,15 @@ NO_FENCING = "property stonith-enabled=false"
 
 
 class Cluster(FileBackend):
-    """A file that counts as the cluster's own."""
+    """A file that counts as the cluster's own. Its resources start and stop when a command waits for them."""
 
     live = True
 
     def client(self) -> Client:
-        """Nobody asks it here."""
-        return cast(Client, object())
+        return cast(Client, self)
+
+    def wait_idle(self, timeout_ms: int) -> None:
+        self.write(serialise(ClusterPlan(self.parsed().root).final_cib))
 
 
 @pytest.fixture
@@ -112,9 +115,7 @@ def test_confirmation_is_requested_once(cib: Path, answer: str, committed: bool)
 
 
 def test_stopped_and_retained_resources_are_not_listed(cib: Path) -> None:
-    before = parse_xml(TWO_NODES.encode())
-    assert removed_running_primitives(before, before) == []
-    assert "db" not in removed_running_primitives(before, parse_xml(b"<configuration/>"))
+    assert not on_cluster(cib, "configure", "delete db", "commit").failed
 
 
 @pytest.mark.parametrize(
@@ -167,7 +168,7 @@ def test_prompt_matches_the_schedulers_decision(
     cib: Path, monkeypatch: pytest.MonkeyPatch, way: str, line: str, told: str
 ) -> None:
     cib.write_text(re.sub(r'<node_state id="beta".*', DB_ON_BETA, TWO_NODES))
-    monkeypatch.setenv("CIB_file", str(cib))
+    monkeypatch.setattr(cib_level, "_active", lambda: Cluster(str(cib)))
     monkeypatch.setenv("CIB_shadow_dir", str(cib.parent))
     questions: list[str] = []
     session = ShellSession(Cluster(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=io.StringIO())

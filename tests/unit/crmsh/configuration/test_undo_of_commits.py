@@ -9,7 +9,6 @@ from cib.document import Document
 from cib.replication.events import Persist
 from cib.replication.version_history import extend
 from cib.store import Store
-from crmsh.levels.configuration import configure_commit
 from ipc.files.node_directories import STATE_VARIABLE
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
@@ -49,7 +48,9 @@ class Cluster(FileBackend):
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
     monkeypatch.setenv(STATE_VARIABLE, str(tmp_path))
-    monkeypatch.setattr(configure_commit, "find_problems", lambda *_, **__: [])  # The checks need a controller.
+    monkeypatch.setattr(
+        "manage.configuration.precommit_checks.check_change", lambda *_: []
+    )  # Needs a controller.
     cluster = Cluster(tmp_path)
     clock = SimpleNamespace(sleep=cluster.sleep, monotonic=lambda: cluster.now)
     monkeypatch.setattr("ipc.system.waiting.time", clock)

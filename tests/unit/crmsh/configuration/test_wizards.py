@@ -6,6 +6,7 @@ import json
 import re
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from crmd.classic_import.haresources import parse_haresources
 from crmd.classic_import.to_cib import LegacySettings, plan_import
 from crmd.recorded.fencer_adapter import devices_of
 from crmsh.levels.configuration.wizards import run as run_wizard
-from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.command_framework import Cancelled, ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.system import linux_distribution
@@ -153,7 +154,8 @@ def dialog(cib: Path, answers: list[str], *arguments: str, agree: bool = False) 
 
     session = ShellSession(FileBackend(str(cib)), display="plain", interactive=True, ask=ask, agree=agree)
     session.path = [LEVEL]
-    run_wizard(session, list(arguments))
+    with suppress(Cancelled):
+        run_wizard(session, list(arguments))
     return questions, cib.read_text()
 
 

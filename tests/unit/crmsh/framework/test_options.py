@@ -14,7 +14,7 @@ import pytest
 from crmd.client import Client
 from crmsh.invocation.preferences import PREFERENCES, checked, load
 from crmsh.levels.configuration.configure import enter_line
-from crmsh.levels.configuration.configure_commit import report_problems
+from crmsh.levels.configuration.configure_commit import review_pending
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
@@ -196,11 +196,11 @@ def test_agent_checks_follow_the_frequency_and_mode_preferences(cib: Path, tmp_p
     assert "'vip'" not in err.getvalue()
     session.set_preference("check-frequency", "on-verify")
     assert said(lambda: enter_line(session, line.replace("own", "other"))) == ""
-    assert "ERROR: primitive 'other'" in said(lambda: report_problems(session))
+    assert "ERROR: primitive 'other'" in said(lambda: run_line(session, "configure verify"))
     session.set_preference("check-mode", "relaxed")
-    assert "WARNING: primitive 'other'" in said(lambda: report_problems(session))
+    assert "WARNING: primitive 'other'" in said(lambda: run_line(session, "configure verify"))
     session.set_preference("check-frequency", "never")
-    assert "other" not in said(lambda: report_problems(session))
+    assert "other" not in said(lambda: run_line(session, "configure verify"))
 
 
 def test_agent_checks_run_for_a_cib_file_but_do_not_block_the_commit(cib: Path) -> None:
@@ -208,7 +208,7 @@ def test_agent_checks_run_for_a_cib_file_but_do_not_block_the_commit(cib: Path) 
     session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
     enter_line(session, "primitive own ocf:pacekeeper:IPaddr2")
     assert "WARNING: primitive 'own': the agent needs the parameter 'ip'" in err.getvalue()
-    assert not report_problems(session, since_base=True)
+    assert not review_pending(session).errors
 
 
 def test_user_and_wait_preferences_apply_immediately(conf: Path) -> None:

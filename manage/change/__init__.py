@@ -1,0 +1,9 @@
+"""The one operation that changes the configuration. The shell, the tools and the console only present it.
+
+- `operation`: merges, reviews and commits a change
+- `review`: the problems, removals and predicted effects of a change
+- `instance_layout`, `removals`: the active resources that a change removes
+- `stopping`: stops those resources under the old configuration
+- `raw_requests`: the same stop for the requests of `cibadmin` and `crm_shadow`
+- `writing`: the patch. Only `operation` may import this module.
+"""

@@ -1,0 +1,144 @@
+"""The problems, removals and predicted effects of a change. Each is computed once, when it is first needed."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from cib.errors import CibError
+from cib.tree.xml import Element
+from ipc.lazy_import import on_demand
+from manage.change.instance_layout import may_remove_instances
+from manage.cib_backend import Backend
+from manage.configuration.working_copy import WorkingCopy
+
+if TYPE_CHECKING:
+    from cib.values.validation_reports import Report
+    from manage.change import removals, stopping
+    from manage.change.removals import Removals
+    from manage.configuration import precommit_checks
+    from manage.configuration.precommit_checks import CheckPolicy
+    from manage.effects import prediction
+    from manage.effects.prediction import PredictedEffects
+    from manage.simulation.cluster_plan import ClusterPlan
+else:
+    precommit_checks = on_demand("manage.configuration.precommit_checks")
+    prediction = on_demand("manage.effects.prediction")
+    removals = on_demand("manage.change.removals")
+    stopping = on_demand("manage.change.stopping")
+
+
+class Review:
+    """The verdict on a change, which is the same for every interface.
+
+    The base of `change` is the current CIB, with its status. A caller that already has the plan of that CIB passes it
+    as `plan`. Without `checks`, the change has no problems.
+    """
+
+    def __init__(
+        self, change: WorkingCopy, backend: Backend, checks: CheckPolicy | None = None, plan: ClusterPlan | None = None
+    ) -> None:
+        self.change = change
+        self._backend = backend
+        self._checks = checks
+        self._plan = plan
+
+    @cached_property
+    def problems(self) -> list[Report]:
+        """The errors and warnings that the change introduces. Earlier errors are repeated as warnings."""
+        if self._checks is None:
+            return []
+        return precommit_checks.check_change(self.change, self._backend, self._checks, lambda: self.interrupts_service)
+
+    @property
+    def errors(self) -> list[Report]:
+        """The problems that prevent the commit unless it is forced."""
+        return [each for each in self.problems if each.severity == "error"]
+
+    @property
+    def can_be_forced(self) -> bool:
+        """Whether the user may override the errors."""
+        return not self.errors or precommit_checks.can_be_overridden(self.errors)
+
+    @cached_property
+    def removals(self) -> Removals | None:
+        """The active resources that the change removes, or None if there are none."""
+        if not may_remove_instances(self.change.base, self.change.cib):
+            return None
+        found = removals.removals_of(self.change)
+        return found if found.names else None
+
+    @property
+    def unconfirmed_removals(self) -> list[str]:
+        """The active resources that the change removes, except those that the user deleted with force."""
+        return [name for name in self._removed if name not in self.change.confirmed_removals]
+
+    @cached_property
+    def to_stop(self) -> list[str]:
+        """The resources that are stopped under the old configuration, before the change is written.
+
+        A resource is omitted if the new configuration tells the cluster to leave it running, as maintenance mode does.
+        """
+        running = self.removals.running if self.removals else []
+        if self._checks is not None and self._checks.stops_all_removed:
+            return running
+        return [name for name in running if name not in self._left_by_commit]
+
+    @cached_property
+    def effects(self) -> PredictedEffects | None:
+        """The cluster's predicted reaction, or None if the scheduler cannot use the configuration."""
+        if not self.to_stop:
+            return self._effects_of_commit
+        return self._predict(stopping.with_stopped(self.change.base, self.to_stop).cib, self.change.cib)
+
+    @property
+    def is_predicted(self) -> bool:
+        """Whether a check or an interface has used `effects`."""
+        return "effects" in vars(self)
+
+    @property
+    def interrupts_service(self) -> bool:
+        return self.effects is not None and bool(self.effects.interruptions)
+
+    @property
+    def removal_summary(self) -> str:
+        """A message about the fate of the active resources that the change removes. Empty if there are none."""
+        stopped = [name for name in self._removed if name not in self._left_running]
+        outcome = "" if self.effects is None else f": the cluster will stop {'it' if len(stopped) == 1 else 'them'}"
+        parts = [removals.describe_removed(stopped) + outcome] if stopped else []
+        return "; ".join(filter(None, [*parts, self.left_running_warning]))
+
+    @property
+    def left_running_warning(self) -> str:
+        """A message about the removed resources that the cluster will not stop. Empty if there are none."""
+        if not self._left_running or self.effects is None:
+            return ""
+        return removals.describe_left_running(self._left_running, self.effects.after)
+
+    @property
+    def _removed(self) -> list[str]:
+        return self.removals.names if self.removals else []
+
+    @property
+    def _left_running(self) -> list[str]:
+        return [name for name in self._left_by_commit if name not in self.to_stop]
+
+    @cached_property
+    def _left_by_commit(self) -> list[str]:
+        """The removed resources that would keep running after a commit without a stop."""
+        if not self._removed or self._effects_of_commit is None:
+            return []
+        return removals.left_running(self._removed, self.change, self._effects_of_commit.changed.steps)
+
+    @cached_property
+    def _effects_of_commit(self) -> PredictedEffects | None:
+        return self._predict(self.change.cib)
+
+    def _predict(self, *stages: Element) -> PredictedEffects | None:
+        effects = prediction.PredictedEffects(self._plan or self.change.base, *stages)
+        self._plan = effects.unchanged
+        try:
+            effects.changed.next_steps  # noqa: B018 - raises CibError for an unusable configuration
+        except CibError:
+            return None
+        return effects
