@@ -23,6 +23,7 @@ from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.tool_error import BackendError, Failure
 from manage.acl_view import FORMS, show_access
+from manage.change.raw_requests import apply_requests
 from manage.cib_backend import Backend, query_node
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
@@ -195,7 +196,7 @@ def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> s
     backend, request = open_backend(timeout_s=timeout_s, user=user), _request(command, given)
     if command == "query" and backend.live and legacy_node_state.needs_conversion(request):
         return _format_result(_searched(backend, request), given, live=True)
-    results = backend.apply([request], force=given.has("force"))
+    results = apply_requests(backend, [request], force=given.has("force"))
     if command == "upgrade" and results:
         sys.stderr.write(results[0].decode())
     if command != "query" or not results:
@@ -252,7 +253,7 @@ def _commit(given: Parsed, backend: Backend) -> str:
     if any(request.op in ("erase", "upgrade") for request in requests) and not given.has("force"):
         raise Failure(exit_codes.UNSAFE, _DANGEROUS)
     if requests:
-        told = backend.apply([_with_section(request) for request in requests], force=given.has("force"))
+        told = apply_requests(backend, [_with_section(request) for request in requests], force=given.has("force"))
         sys.stderr.write(b"".join(told).decode())
     return ""
 

@@ -20,6 +20,7 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.tool_error import Failure
+from manage.change.raw_requests import apply_requests
 from manage.cib_backend import Backend, BackendError
 from manage.cib_patch_formatting import patch_lines
 from manage.common.error_conversion import file_errors_as_failure
@@ -199,7 +200,7 @@ def _commit(call: ToolCall, name: str) -> int:
     section = "" if call.given.has("all") else "configuration"
     try:
         # --force only confirms the overwrite. It does not allow a write without quorum.
-        active.apply([Request("replace", section, xml=content)])
+        apply_requests(active, [Request("replace", section, xml=content)])
     except BackendError as error:
         text = f"Could not commit shadow instance '{name}' to the CIB: {error.text}"
         raise BackendError(error.rc, text, error.details) from None

@@ -1,0 +1,60 @@
+"""Applies the CIB requests of `cibadmin`, `crm_shadow` and pcs, after stopping the resources that they remove."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from cib.requests import Request, Write
+from cib.tree.xml import Element, new_element, parse_xml, to_line
+from ipc.change_intent import intending
+from ipc.lazy_import import on_demand
+from manage.change.instance_layout import may_remove_instances
+from manage.cib_backend import Backend, read_cib
+from manage.configuration.sections import configuration_in
+
+if TYPE_CHECKING:
+    from manage.change import operation
+    from manage.configuration import working_copy
+else:
+    operation = on_demand("manage.change.operation")
+    working_copy = on_demand("manage.configuration.working_copy")
+
+_REMOVING = ("delete", "replace", "patch", "erase")
+_SECTIONS_WITH_RESOURCES = ("", "cib", "all", "configuration", "resources")
+_OWN_ATTRIBUTES = ("admin_epoch", "remote-tls-port", "remote-clear-port")
+"""The attributes of the `cib` element that an administrator sets, and that are not part of a change."""
+
+
+def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool = False) -> tuple[bytes, ...]:
+    """Apply requests atomically, and return their results. Raises Failure.
+
+    If they remove running resources, their difference is committed as a change, which stops those resources first.
+    The requests themselves could then no longer be applied, because they may name the version before the stop.
+    """
+    if not backend.live or not any(map(_may_remove, requests)):
+        return backend.apply(requests, force)
+    current = read_cib(backend)
+    tried = backend.try_writes([Write(tuple(requests), force)])
+    wanted = parse_xml(tried.xml)
+    if not may_remove_instances(current, wanted):
+        return backend.apply(requests, force)
+    edit = working_copy.WorkingCopy(current, with_status=False)
+    edit.replace_configuration(configuration_in(wanted))
+    edit.document.set_attribute(edit.cib, "validate-with", wanted.get("validate-with", ""))
+    if not operation.review_change(backend, edit).to_stop:
+        return backend.apply(requests, force)
+    with intending():
+        operation.make_change(backend, edit, dialogue=operation.AcceptingRemovals(), force=force)
+        _set_attributes(backend, current, wanted, force=force)
+    return tried.results
+
+
+def _may_remove(request: Request) -> bool:
+    return request.op in _REMOVING and (bool(request.xpath) or request.section in _SECTIONS_WITH_RESOURCES)
+
+
+def _set_attributes(backend: Backend, before: Element, after: Element, *, force: bool) -> None:
+    changed = {name: value for name in _OWN_ATTRIBUTES if (value := after.get(name)) not in (None, before.get(name))}
+    if changed:
+        backend.apply([Request("modify", xml=to_line(new_element("cib", changed)).encode())], force)
