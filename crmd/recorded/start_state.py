@@ -37,5 +37,5 @@ def store_start_state(cib: CibView, node: str, state: StartState) -> list[Reques
         return []
     requests = cib.delete_transient(node, (STANDBY,)) if standby else []
     if is_true(permanent_standby(cib, node)) != standby:
-        requests += cib.set_attribute(node, STANDBY, "on" if standby else "off", permanent=True)
+        requests += cib.set_attribute(node, STANDBY, "on" if standby else None, permanent=True)
     return requests

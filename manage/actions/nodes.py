@@ -119,7 +119,8 @@ def change_attribute(
     def change(copy: WorkingCopy) -> None:
         element = node_element(copy, node)
         if value is None:
-            delete_attribute(copy, element, name, set_name=set_name)
+            while delete_attribute(copy, element, name, set_name=set_name):
+                pass  # A value in another set would otherwise take effect.
         else:
             set_attribute(copy, element, name, value, set_name=set_name)
 
@@ -200,15 +201,23 @@ def standby_value(copy: WorkingCopy, node: Element) -> tuple[str, Lifetime] | No
 
 
 def end_standby(backend: Backend, name: str) -> bool:
-    """End both permanent and transient standby. Return whether a standby attribute existed. Raises ActionError."""
+    """Delete a node's permanent and transient standby attributes. Return whether one existed. Raises ActionError.
+
+    An exported `standby=off` would end an operator's standby whenever the export is loaded.
+    """
     copy = read_copy(backend)
     node = node_element(copy, name)
     was = standby_value(copy, node) is not None
     lifetimes: tuple[Lifetime, ...] = ("reboot", "forever")
     for lifetime in lifetimes:
-        place = find_attribute(copy, node, "standby", lifetime)
-        if place is not None and place.value != "off":
-            change_attribute(backend, name, "standby", None if lifetime == "reboot" else "off", lifetime)
+        if find_attribute(copy, node, "standby", lifetime) is not None:
+            change_attribute(backend, name, "standby", None, lifetime)
     if find_attribute(copy, node, REMOVAL, "reboot") is not None:
         change_attribute(backend, name, REMOVAL, None, "reboot")
     return was
+
+
+def set_maintenance(backend: Backend, name: str, *, enabled: bool) -> None:
+    """Put a node in maintenance mode, or delete its `maintenance` attribute. Raises ActionError or BackendError."""
+    node_element(read_copy(backend), name)
+    change_attribute(backend, name, "maintenance", "on" if enabled else None, "forever")

@@ -26,6 +26,7 @@ from manage.actions.nodes import (
     find_attribute,
     node_element,
     set_attribute,
+    set_maintenance,
 )
 from manage.cib_backend import own_name
 from manage.configuration.working_copy import WorkingCopy
@@ -161,27 +162,24 @@ def online(session: ShellSession, arguments: list[str]) -> None:
             session.warning(warning)
 
 
-def _maintenance(session: ShellSession, arguments: list[str], value: str) -> None:
+def _maintenance(session: ShellSession, arguments: list[str], *, enabled: bool) -> None:
     for name in arguments or [own_name(session.backend)]:
 
         def change(copy: WorkingCopy, name: str = name) -> None:
-            set_attribute(copy, node_element(copy, name), "maintenance", value)
+            set_attribute(copy, node_element(copy, name), "maintenance", "on" if enabled else "off")
 
-        if session.backend.live:
-            confirm_resuming(session, change)
-            change_attribute(session.backend, name, "maintenance", value, "forever")
-        else:
-            edit(session.backend, change)
+        confirm_resuming(session, change)
+        set_maintenance(session.backend, name, enabled=enabled)
 
 
 def maintenance(session: ShellSession, arguments: list[str]) -> None:
     """Put a node in maintenance mode."""
-    _maintenance(session, arguments, "on")
+    _maintenance(session, arguments, enabled=True)
 
 
 def ready(session: ShellSession, arguments: list[str]) -> None:
     """Take a node out of maintenance mode."""
-    _maintenance(session, arguments, "off")
+    _maintenance(session, arguments, enabled=False)
 
 
 def _attribute_command(tag: str, lifetime: Lifetime) -> Run:

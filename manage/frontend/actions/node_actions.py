@@ -9,7 +9,7 @@ from cib.document import Document
 from crmd.client import Client
 from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.fence_node import fence_now
-from manage.actions.nodes import change_attribute, end_standby, node_element
+from manage.actions.nodes import change_attribute, end_standby, node_element, set_maintenance
 from manage.actions.wait_idle import wait_until_idle
 from manage.cib_backend import Backend, BackendError
 from manage.common.error_conversion import client_errors_as
@@ -21,10 +21,14 @@ from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
 from manage.status.queries import node_is_online
 
 
-def _attribute(name: str, value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
+def _standby(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     backend = WithoutStatus(backend)
     node_element(read_copy(backend), order.name)
-    change_attribute(backend, order.name, name, value, "forever")
+    change_attribute(backend, order.name, "standby", "on", "forever")
+
+
+def _maintenance(backend: Backend, order: Order, tell: ProgressCallback, *, enabled: bool) -> None:
+    set_maintenance(WithoutStatus(backend), order.name, enabled=enabled)
 
 
 def _online(backend: Backend, order: Order, tell: ProgressCallback) -> None:
@@ -99,18 +103,16 @@ def _simulate_clear_history(trial: MemoryBackend, order: Order, tell: ProgressCa
 FENCING_ACTIONS = ("node.fence", "node.confirm-off", "node.switch-on")
 """The actions that need write access to the whole status of their node."""
 KINDS = {
-    "node.standby": ActionDefinition(
-        "Standby", "Put {} in standby", "crm node standby", partial(_attribute, "standby", "on")
-    ),
+    "node.standby": ActionDefinition("Standby", "Put {} in standby", "crm node standby", _standby),
     "node.online": ActionDefinition("End standby", "Take {} out of standby", "crm node online", _online),
     "node.maintenance": ActionDefinition(
-        "Maintenance", "Put {} in maintenance mode", "crm node maintenance", partial(_attribute, "maintenance", "on")
+        "Maintenance", "Put {} in maintenance mode", "crm node maintenance", partial(_maintenance, enabled=True)
     ),
     "node.ready": ActionDefinition(
         "End maintenance",
         "Take {} out of maintenance mode",
         "crm node ready",
-        partial(_attribute, "maintenance", "off"),
+        partial(_maintenance, enabled=False),
     ),
     "node.fence": ActionDefinition(
         "Fence",

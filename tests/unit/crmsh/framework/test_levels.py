@@ -90,9 +90,14 @@ def test_unknown_resource_or_node_gets_a_suggestion(cib: Path) -> None:
     assert "node 'gamma' is not known" in run(cib, "resource move db gamma").err
 
 
-def test_standby_and_online_write_the_nodes_attribute(cib: Path) -> None:
-    assert 'name="standby" value="on"' in run(cib, "node standby alpha").cib
-    assert 'name="standby" value="off"' in run(cib, "node online alpha").cib
+@pytest.mark.parametrize(("name", "end"), [("standby", "online"), ("maintenance", "ready")])
+def test_ending_a_node_mode_deletes_its_attribute_from_every_set(cib: Path, name: str, end: str) -> None:
+    pair = f'name="{name}" value="on"'
+    before = run(cib, f"node {name} alpha").cib
+    second = f'<instance_attributes id="other"><nvpair id="other-1" {pair}/></instance_attributes>'
+    cib.write_text(before.replace("</instance_attributes>", f"</instance_attributes>{second}", 1))
+    assert run(cib, "configure show alpha").out.count(f"{name}=on") == 2
+    assert f'name="{name}"' not in run(cib, f"node {end} alpha").cib
 
 
 def test_a_node_is_added_with_its_name_as_id_and_removed_with_its_status(cib: Path) -> None:
