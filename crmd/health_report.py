@@ -27,6 +27,8 @@ class HealthReport(msgspec.Struct, frozen=True):
     """The failover readiness of the services, as compressed JSON."""
     replication: bytes = b""
     """The replication state of the database instances, as JSON."""
+    configuration: tuple[int, ...] = ()
+    """The admin_epoch and epoch of the configuration that was checked. Empty if the DC runs version 1.2."""
 
 
 class Problem(msgspec.Struct, frozen=True):

@@ -104,9 +104,9 @@ class HealthMonitor:
         self._due_since = min(self._due_since, now)
         if state.idle or now - self._due_since >= BUSY_MAX_S:
             self._checked, self._due_since = inputs, math.inf
-            self._finish(*await self._run_check(has_alert))
+            self._finish(state.cib_version[:2], *await self._run_check(has_alert))
 
-    def _finish(self, output: bytes, error: str) -> None:
+    def _finish(self, configuration: tuple[int, ...], output: bytes, error: str) -> None:
         self._finished_at = self._clock()
         try:
             run = from_json(output, HealthRun)
@@ -117,7 +117,9 @@ class HealthMonitor:
             self._report = HealthReport(b"", text)
             self._alert(self._changes.failed(text))
         else:
-            self._report = HealthReport(run.findings, failover=run.failover, replication=run.replication)
+            self._report = HealthReport(
+                run.findings, failover=run.failover, replication=run.replication, configuration=configuration
+            )
             self._alert(self._changes.checked(run.problems))
 
     def _current(self) -> HealthReport:

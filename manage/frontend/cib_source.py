@@ -81,6 +81,8 @@ class LoadedCib(Struct, frozen=True):
     """The results of the health checks that query the nodes."""
     failover: tuple[ServiceFailover, ...] = ()
     """The failover readiness that those checks found."""
+    checked_configuration: tuple[int, ...] = ()
+    """The admin_epoch and epoch of the configuration on which those checks ran, if they are known."""
     replication: tuple[ReplicaStatus, ...] = ()
     size: int = 0
     """The size in bytes that a running cluster's CIB had when it was last sent in full."""

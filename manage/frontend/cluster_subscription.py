@@ -163,6 +163,7 @@ class ClusterFeed:
         """Set if the cluster has changed since incidents were last fetched."""
         self._checked: tuple[Finding, ...] = (not_run("the DC has not answered yet"),)
         self._failover = self._replication = b""
+        self._checked_configuration: tuple[int, ...] = ()
         self._diverged: tuple[Divergence, ...] = ()
         self._has_health = asyncio.Event()
         self._numbers = itertools.count(_OTHERS)
@@ -416,10 +417,11 @@ class ClusterFeed:
             assert isinstance(answer, Output | Failed)
             report = decode_report(answer.out) if isinstance(answer, Output) else HealthReport(b"", answer.text)
         diverged = self._assessment.about_divergences(self._diverged, int(time.time()))
-        before = self._checked, self._failover, self._replication
+        before = self._checked, self._failover, self._replication, self._checked_configuration
         self._checked, self._failover = (*findings_in(report), *diverged), report.failover
         self._replication = report.replication
-        if before != (self._checked, self._failover, self._replication):
+        self._checked_configuration = report.configuration
+        if before != (self._checked, self._failover, self._replication, self._checked_configuration):
             await self._notify()
         return report.is_pending
 
@@ -516,6 +518,7 @@ class ClusterFeed:
             cluster=state,
             checked=self._checked,
             failover=decode_failover(self._failover),
+            checked_configuration=self._checked_configuration,
             replication=decode_replication(self._replication),
             size=self._sent.size,
         )

@@ -22,6 +22,9 @@ class Readiness(NamedTuple):
     level: str
 
 
+_NOT_CHECKED = Readiness("not checked", OFF)
+
+
 class ServiceRow(NamedTuple):
     """One service with its actual state."""
 
@@ -37,24 +40,33 @@ class ServiceRow(NamedTuple):
 def service_table(snapshot: Snapshot) -> list[ServiceRow]:
     """Return a row for each service. Problems come first. Raises Failure."""
     states = ResourceStates(snapshot.brief_status)
-    rows = (
-        _row(each, states.of_service(each), snapshot.failover.get(each.name)) for each in snapshot.brief_status.services
-    )
+    rows = (_row(each, states.of_service(each), _current(snapshot, each)) for each in snapshot.brief_status.services)
     return sorted(rows, key=lambda row: URGENCY[row.state.level])
 
 
-def _row(service: Service, state: ShownState, failover: ServiceFailover | None) -> ServiceRow:
+def _current(snapshot: Snapshot, service: Service) -> Readiness | None:
+    """Return a running service's failover readiness, but never the result for an earlier configuration."""
+    reading, contact = snapshot.reading, snapshot.contact
+    if not service.is_served or not snapshot.is_whole or reading.part is not None or (contact and contact.is_lost):
+        return None
+    if reading.checked_configuration and reading.checked_configuration < reading.document.version[:2]:
+        return Readiness("checking", OFF)
+    found = snapshot.failover.get(service.name)
+    return readiness(found) if found else _NOT_CHECKED
+
+
+def _row(service: Service, state: ShownState, failover: Readiness | None) -> ServiceRow:
     location = state.location or (f"-> {node_names(service.targets)}" if service.targets else "")
     is_plain = service.state in ("runs", "troubled", "unknown") or service.is_stop_complete
     details = "; ".join(filter(None, ("" if is_plain else f"{service.name} {service.text}", service.cause)))
-    return ServiceRow(service, state, location, readiness(failover) if failover else None, details)
+    return ServiceRow(service, state, location, failover, details)
 
 
 def readiness(failover: ServiceFailover) -> Readiness:
     """Summarise a service's failover readiness."""
     return {
         "ready": Readiness(f"ready: {node_names(failover.ready, 1)}", RISK if failover.blocked else WELL),
-        "not-checked": Readiness("not checked", OFF),
+        "not-checked": _NOT_CHECKED,
         "blocked": Readiness("blocked", RISK),
         "pinned": Readiness("pinned", OFF),
     }[failover.state]

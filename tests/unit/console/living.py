@@ -94,6 +94,7 @@ class Controller:
         self.incidents: list[Incident] = []
         self.incidents_since = 1
         self.failover = []
+        self.checked_configuration: tuple[int, ...] = ()
         self.replication = []
         self.checked = [Finding.of(WELL, f"{check}.ok", f"{check} passed") for check in ("machines", "surroundings")]
         self.seen: Seen | None = None
@@ -144,6 +145,7 @@ class Controller:
                         msgspec.json.encode(self.checked),
                         failover=encode_failover(self.failover),
                         replication=msgspec.json.encode(self.replication),
+                        configuration=self.checked_configuration,
                     )
                     connection.send(encode(Output(request.id, 0, msgspec.json.encode(report))))
                 case ListDivergences():

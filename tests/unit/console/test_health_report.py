@@ -110,3 +110,19 @@ def test_findings_reuse_the_model_of_the_status(monkeypatch: pytest.MonkeyPatch)
     assert snapshot.brief_status.resources
     monkeypatch.delattr("pengine.status.cluster.read_status")  # Any further model would need this function.
     assert any(each.code.startswith("replication.") for each in snapshot.findings)
+
+
+def test_failover_readiness_is_shown_only_for_the_current_configuration(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("manage.frontend.cluster_subscription.TICK_S", 0.05)
+
+    async def play(here: House, person: Person) -> None:
+        version = Document.from_bytes(HEALTHY.encode()).version
+        here.controller.failover = [ServiceFailover("web", "ready", ("n1",), ("n2",))]
+        here.controller.checked_configuration = (version.admin_epoch, version.epoch)
+        assert "job running n2 not checked" in await says_soon(person, "ready: n2")
+        here.controller.change(HEALTHY.replace(f' epoch="{version.epoch}"', f' epoch="{version.epoch + 1}"'))
+        assert "web running n1 checking" in await says_soon(person, ">checking<")
+        here.controller.checked_configuration = (version.admin_epoch, version.epoch + 1)
+        assert "web running n1 ready: n2" in await says_soon(person, "ready: n2")
+
+    at_night(tmp_path, HEALTHY, play)

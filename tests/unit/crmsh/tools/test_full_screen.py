@@ -65,7 +65,10 @@ def test_each_service_has_its_state_node_and_failover_readiness():
 
 
 def test_a_lost_node_is_not_shown_as_ready_until_the_next_check():
-    assert "web running n1 -" in Screen(N2_LOST, failover=(ServiceFailover("web", "ready", ("n1",), ("n2",)),)).press()
+    assert (
+        "web running n1 not checked"
+        in Screen(N2_LOST, failover=(ServiceFailover("web", "ready", ("n1",), ("n2",)),)).press()
+    )
 
 
 def test_a_failover_shows_its_step_and_a_running_time():
