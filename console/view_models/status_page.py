@@ -10,11 +10,11 @@ from manage.frontend.actions.move_destinations import MOVES
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, row_buttons
 from manage.frontend.view_models.services import ServiceRow, service_table
-from manage.status.display_words import OFF
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import WELL
 
 ROWS_MAX = 30
+_ABOVE_FINDINGS_MAX = 12
 WITH_ALL_ACTIONS_MAX = 8
 """The number of rows up to which all actions are shown. Beyond it, each row offers only Move."""
 
@@ -28,13 +28,19 @@ class ServiceSummary(Struct, frozen=True):
     failover: list[ServiceFailover]
     """The failover readiness of up to ROWS_MAX services, the blocked ones first."""
 
+    @property
+    def is_long(self) -> bool:
+        """Whether the table would push the health findings off the first screen."""
+        return len(self.shown) > _ABOVE_FINDINGS_MAX
+
 
 def service_summary(snapshot: Snapshot) -> ServiceSummary:
-    """Return the service table. Above ROWS_MAX services, it lists only unhealthy ones. Raises Failure."""
-    every = shown = service_table(snapshot)
+    """Return the service table of up to ROWS_MAX rows. Healthy services are omitted first. Raises Failure."""
+    every = service_table(snapshot)
     if len(every) > ROWS_MAX:
-        shown = [each for each in every if each.state.level not in (WELL, OFF)][:ROWS_MAX]
-    others = Counter((each.state.level, each.state.condition) for each in every[len(shown) :])
+        every.sort(key=lambda each: each.state.level == WELL)
+    shown = every[:ROWS_MAX]
+    others = Counter((each.state.level, each.state.condition) for each in every[ROWS_MAX:])
     views = {view.id: view for view in snapshot.brief_status.resources}
 
     def buttons(row: ServiceRow) -> list[Choice]:

@@ -3,6 +3,7 @@
 import asyncio
 import re
 import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -20,8 +21,10 @@ from manage.status.service_status import read_status_with_services
 from pengine.wire import Seen
 from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser
+from tests.unit.console.chromium import Chromium
 from tests.unit.console.clusters import HEALTHY, LOST, SICK, WELL, cluster, node, operation
 from tests.unit.console.living import House, house
+from tests.unit.console.served import served
 from tests.unit.console.test_emergencies import Person, at_night
 from tests.unit.console.test_outcomes import OFF, POWER
 from tests.unit.console.test_pages import words
@@ -89,13 +92,40 @@ def test_failed_fencing_is_critical_and_links_to_the_attempts(tmp_path: Path) ->
 
 def test_healthy_services_are_collapsed_in_a_large_cluster(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", mixed(4, 120, "idle", fencing=True))
-    assert re.search(r"Actions \d+ services running Nodes", words(browser.get("/").text))
+    assert re.search(r"\d+ more services running Nodes", words(browser.get("/").text))
     listed = browser.get("/resources").text
     assert "depth1" not in listed, "groups that are well are one line"
     assert "depth1" in browser.get("/resources?state=well").text
     names = [each["id"] for each in browser.get("/api/v1/resources?sort=name").json()["resources"] if not each["depth"]]
     assert names == sorted(names)
     assert browser.get("/resources?sort=size").status_code == 400
+
+
+def many_services(count: int, first: str = "first") -> str:
+    """Return a cluster with a warning and `count` services, of which only the last is stopped."""
+    names = [first, *(f"app{number}" for number in range(count - 3))]
+    role = '<meta_attributes id="m"><nvpair id="m1" name="target-role" value="Stopped"/></meta_attributes>'
+    agent = 'class="ocf" provider="heartbeat" type="Dummy"'
+    added = "".join(f'<primitive id="{name}" {agent}>{role * (name == names[-1])}</primitive>' for name in names)
+    running = ((name, operation(name, "start")) for name in names[:-1])
+    document = cluster(node(1, POWER, *RUNNING, *running) + OFF).replace("</resources>", f"{added}</resources>")
+    return document.replace('<node id="2" uname="n2"/>', f"{STANDBY}</instance_attributes></node>")
+
+
+@pytest.mark.parametrize(("count", "are_warnings_first"), [(12, False), (30, True), (31, True), (60, True)])
+def test_many_services_hide_neither_warnings_nor_stopped_services(tmp_path: Path, count, are_warnings_first) -> None:
+    page = Browser(tmp_path / "cib.xml", many_services(count)).get("/").text
+    table = page.partition('id="services"')[2].partition("</table>")[0]
+    assert table.count('<th scope="row"><a href="/resources/') == min(count, 30)
+    assert f"app{count - 4} stopped" in words(page)
+    assert (page.index('id="risk"') < page.index('id="services"')) == are_warnings_first
+
+
+def test_a_long_name_wraps_only_its_own_row(tmp_path: Path, browser: Chromium) -> None:
+    with served(tmp_path, many_services(5, "customer_portal_" * 6)) as console, closing(browser.window(1280)) as window:
+        console.let_in(window)
+        heights = window.tell("[...document.querySelectorAll('#services tbody tr')].map(row => row.offsetHeight)")
+    assert sum(height > 40 for height in heights) == 1
 
 
 def test_incidents_have_a_headline_and_a_timeline(tmp_path: Path, monkeypatch) -> None:
