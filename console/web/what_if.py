@@ -61,6 +61,7 @@ class SimulatorRoutes:
         if unknown:
             raise HTTPException(400, f"Unknown parameter '{unknown[0]}': expected {', '.join(_KNOWN)}")
         visitor, explain = context_of(request), query.get("explain", "").strip()
+        steps: list[Supposition] = []
         try:
             steps = [parse(words) for words in query.getlist("step")]
             added = _added(request)
@@ -69,7 +70,7 @@ class SimulatorRoutes:
             found = await self._find(visitor, steps, explain, PATIENCE_S)
         except Failure as error:
             return await self._page(
-                request, error=error, steps=(), supposed=None, explain=explain, status=_status(error)
+                request, error=error, steps=steps, supposed=None, explain=explain, status=_status(error)
             )
         return await self._page(request, error=None, steps=steps, supposed=found, explain=explain, again=found is None)
 

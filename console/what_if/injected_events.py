@@ -24,6 +24,8 @@ from manage.simulation.injected_events import (
     ResultInjected,
     TicketModified,
 )
+from pengine.constants import PRIMITIVE
+from pengine.working_set.cluster_model import Cluster
 
 STEPS_MAX = 50
 LOST = "lost"
@@ -93,6 +95,8 @@ def inject_event(status: StatusCopy, copy: WorkingCopy, step: Supposition, keeps
         case "node":
             _check("node", step.name, copy.all_node_names())
             action = NODES[_one_of("a node", step.becomes, NODES)]
+            if action != ONLINE:
+                _reject_if_offline(status.cluster(), step, step.name)
             if not action:
                 status.lose(step.name, keeps_quorum)
                 return
@@ -105,11 +109,34 @@ def inject_event(status: StatusCopy, copy: WorkingCopy, step: Supposition, keeps
             _check("node", step.node, copy.all_node_names())
             _one_of("an operation", step.task, TASKS)
             result = RESULTS[_one_of("an operation", step.becomes, RESULTS)]
+            _reject_impossible_result(status.cluster(), step)
             interval = _interval_ms(copy, step.name) if step.task == "monitor" else 0
             asked.results.append(ResultInjected(f"{step.name}_{step.task}_{interval}@{step.node}={result}"))
     problems = status.change(asked, step.text)
     if problems:
         raise Failure(exit_codes.NO_SUCH, "; ".join(problems))
+
+
+def _reject_if_offline(cluster: Cluster, step: Supposition, name: str) -> None:
+    node = cluster.node_by_name.get(name.lower())
+    if node is not None and not node.online and not node.unclean:
+        raise Failure(exit_codes.USAGE, f"cannot simulate that {step.text}: the node is already offline")
+
+
+def _reject_impossible_result(cluster: Cluster, step: Supposition) -> None:
+    """Raise Failure if the cluster would not run the operation on that node.
+
+    A start, or a monitor that finds the resource running, is possible on any online node.
+    """
+    node = cluster.node_by_name.get(step.node.lower())
+    if node is None or not node.online:
+        raise Failure(exit_codes.USAGE, f"cannot simulate that {step.text}: the node is not online")
+    if step.task == "start" or (step.task, step.becomes) == ("monitor", "ok"):
+        return
+    primitives = (each for each in cluster.by_id.values() if each.kind == PRIMITIVE)
+    instances = [each for each in primitives if step.name in (each.id, each.history_id, each.base_id)]
+    if instances and not any(node in each.found.running_on for each in instances):
+        raise Failure(exit_codes.USAGE, f"cannot simulate that {step.text}: {step.name} is not running on that node")
 
 
 def _check(what: str, name: str, known: list[str]) -> None:

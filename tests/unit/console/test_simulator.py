@@ -82,3 +82,25 @@ def test_the_drill_follows_cib_changes(tmp_path: Path) -> None:
     page = browser.get("/drill").text
     assert "Advice: Configure a fencing device for n2" in words(page)
     assert 'href="/what-if?step=node+n2+lost"' in page
+
+
+@pytest.mark.parametrize(
+    ("steps", "reason"),
+    [
+        (["operation web monitor failed n2"], "web is not running on that node"),
+        (["operation web stop failed n2"], "web is not running on that node"),
+        (["node n1 lost", "operation web monitor failed n1"], "the node is not online"),
+        (["node n1 off", "node n1 lost"], "the node is already offline"),
+        (["node n1 off", "node n1 off"], "the node is already offline"),
+    ],
+)
+def test_impossible_events_are_rejected_and_can_be_removed(tmp_path: Path, steps: list[str], reason: str) -> None:
+    page = Browser(tmp_path / "cib.xml", WELL).get("/what-if", params={"step": steps})
+    assert (page.status_code, reason in page.text) == (400, True)
+    assert page.text.count(">Remove</a>") == len(steps)
+
+
+@pytest.mark.parametrize("step", ["node n1 off", "node n1 back", "operation web start failed n2"])
+def test_events_can_follow_the_loss_of_a_node(tmp_path: Path, step: str) -> None:
+    page = Browser(tmp_path / "cib.xml", WELL).get("/what-if", params={"step": ["node n1 lost", step]})
+    assert page.status_code == 200
