@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
 from http import HTTPStatus
 
 import msgspec
@@ -46,6 +47,7 @@ from console.web.page_snapshots import FULL, snapshot_for
 from console.web.peer_status import PeerStatusRoutes
 from console.web.request_context import context_of, current_url
 from console.web.template_rendering import STATIC, render
+from console.web.time_range_errors import InvalidTimeRange, correction_page
 from console.web.what_if import SimulatorRoutes
 from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
@@ -167,7 +169,12 @@ def application(engine: PageThread, memory: int | None = None) -> Starlette:
             Route("/metrics", figures),
             Route("/static/{name}", _static),
         ],
-        exception_handlers={Failure: _failed, HTTPException: _refused, Exception: _broken},
+        exception_handlers={
+            Failure: _failed,
+            InvalidTimeRange: partial(correction_page, engine, _head),
+            HTTPException: _refused,
+            Exception: _broken,
+        },
     )
 
 
@@ -272,7 +279,8 @@ async def _failed(request: Request, error: Exception) -> Response:
     """Convert a Failure, such as an unreadable CIB or an unknown object, to an error response."""
     assert isinstance(error, Failure)
     status = _STATUS.get(error.rc, 503)
-    return problem(path_of(request), status, error.text[:1].upper() + error.text[1:], "\n".join(error.details))
+    title = error.text[:1].upper() + error.text[1:]
+    return problem(path_of(request), status, title, "\n".join(error.details), user=context_of(request).user)
 
 
 async def _refused(request: Request, error: Exception) -> Response:

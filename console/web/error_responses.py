@@ -26,9 +26,9 @@ def path_of(request: Request) -> str:
     return path
 
 
-def problem(path: str, status: int, title: str, detail: str = "") -> Response:
-    """Return an error response: JSON for an API path, otherwise HTML."""
+def problem(path: str, status: int, title: str, detail: str = "", *, user: str = "") -> Response:
+    """Return an error response: JSON for an API path, otherwise HTML. The page lets a logged-in `user` log out."""
     found = ProblemDetails(status, title, detail)
     if path.startswith(API):
         return Response(msgspec.json.encode(found), status, media_type="application/problem+json")
-    return HTMLResponse(render("problem.html", problem=found), status)
+    return HTMLResponse(render("problem.html", problem=found, user=user), status)

@@ -11,6 +11,7 @@ from starlette.requests import Request
 from cib.values.scalars import ValueFormatError
 from console.history.timeline import TimelineFilter
 from console.web.cluster_history import HistoryScope
+from console.web.time_range_errors import InvalidTimeRange
 from manage.history.time_formats import parse_time
 from manage.history.timeline import KINDS, Kind
 
@@ -32,9 +33,7 @@ def requested_range(request: Request, place: HistoryScope, default_s: float | No
     if since is None:
         since = 0.0 if place.source is not None else until - DAY_S
     if since >= until:
-        raise HTTPException(
-            400, f"The start time '{request.query_params.get('since', '')}' must be before the end time"
-        )
+        raise InvalidTimeRange(f"The start time '{request.query_params.get('since', '')}' must be before the end time")
     return since, until
 
 
@@ -57,7 +56,7 @@ def moment(request: Request, name: str, place: HistoryScope) -> float | None:
     try:
         return float(parse_time(text, int(place.now), place.zone))
     except ValueFormatError as error:
-        raise HTTPException(400, f"{name}: {error}") from None
+        raise InvalidTimeRange(f"{name}: {error}") from None
 
 
 def requested_filter(request: Request, place: HistoryScope) -> TimelineFilter:

@@ -22,3 +22,13 @@ def test_missing_permissions_are_not_reported_as_an_outage(tmp_path: Path) -> No
             assert "not allow user alice to read any part" in page.text
 
     asyncio.run(play())
+
+
+def test_a_user_without_a_role_can_log_out(tmp_path: Path) -> None:
+    async def play() -> None:
+        async with house(tmp_path, GUARDED, ALICE) as here, here.browser() as browser:
+            assert 'action="/logout"' in (await logged_in(browser)).text
+            await browser.post("/logout", headers={"sec-fetch-site": "same-origin"})
+            assert (await browser.get("/")).url.path == "/login"
+
+    asyncio.run(play())
