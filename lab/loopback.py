@@ -1,16 +1,18 @@
 """Runs clusters without root privileges, using one loopback address for each node."""
 
+import hashlib
 import itertools
 import os
+import re
 import shutil
 import signal
 import socket
 import subprocess
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from heartbeat.command import BIND_VARIABLE
+from heartbeat.command import BIND_VARIABLE, KEEP_VARIABLE
 from ipc.files.node_directories import RUN_VARIABLE, NodeDirectories
 from ipc.system.node_name import store_node_name
 from ipc.system.programs import run_program
@@ -49,7 +51,7 @@ class LoopbackCluster:
         """Run `heartbeat start` in parallel on the given nodes or on all nodes."""
         starting = [
             subprocess.Popen(
-                [str(COMMANDS / "heartbeat"), "start"],
+                self.marked(name, [str(COMMANDS / "heartbeat"), "start"]),
                 env=self.environment(name),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
@@ -85,12 +87,25 @@ class LoopbackCluster:
                 path.unlink(missing_ok=True)
 
     def processes(self, node: str) -> Iterator[int]:
-        """Yield the ids of other processes whose environment or command line refers to the node's directories."""
+        """Yield the ids of other processes that have the node's mark, or that refer to the node's directories."""
+        mark = re.compile(rf"Max realtime timeout +{self._mark(node)} ")
         variable, base = f"{RUN_VARIABLE}={self.directories(node).run}", f"{self.directory / node}/"
         for each in process_table.scan():
-            is_own = each.pid != os.getpid() and each.uid() == os.getuid()
-            if is_own and (variable in each.environment() or base in each.title()):
+            if each.pid == os.getpid():
+                continue
+            is_related = each.uid() == os.getuid() and (variable in each.environment() or base in each.title())
+            if is_related or mark.search(each.read("limits")):
                 yield each.pid
+
+    def marked(self, node: str, command: Sequence[str]) -> list[str]:
+        """Return a command line whose process and descendants belong to the node, even if they clear their environment.
+
+        The mark is a soft RLIMIT_RTTIME of thousands of years, which is inherited and has no effect.
+        """
+        return ["prlimit", f"--rttime={self._mark(node)}:", "--", *command]
+
+    def _mark(self, node: str) -> int:
+        return 1 << 60 | int.from_bytes(hashlib.sha256(os.fsencode(self.directory / node)).digest()[:7])
 
     def directories(self, node: str) -> NodeDirectories:
         """Return the directories through which the client API reaches a node."""
@@ -103,6 +118,8 @@ class LoopbackCluster:
             "PATH": f"{COMMANDS}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "LANG": "C.UTF-8",
             "HOME": str(self.directory / node / "home"),
+            "HA_VARRUN": str(self.directories(node).run),
+            KEEP_VARIABLE: "HA_VARRUN",
             BIND_VARIABLE: self.addresses[node],
             **self.directories(node).environment(),
             **self.variables.get(node, {}),

@@ -173,6 +173,11 @@ class Call:
         """The directory for state files, which is cleared at boot."""
         return Path(self._environ.get("HA_RSCTMP") or _DEFAULT_STATE_DIRECTORY)
 
+    @property
+    def run_directory(self) -> Path:
+        """The directory for pid files."""
+        return Path(self._environ.get("HA_VARRUN") or "/run")
+
     def check(self) -> None:
         """Raise AgentError if a required parameter is missing or a value has the wrong type."""
         for parameter in self._parameters.values():

@@ -42,7 +42,7 @@ def _state(call: Call) -> Path:
 
 
 def _pidfile(call: Call) -> Path:
-    return Path(call.text("pidfile") or f"/run/anything_{call.instance}.pid")
+    return Path(call.text("pidfile") or call.run_directory / f"anything_{call.instance}.pid")
 
 
 def _recorded_process(call: Call) -> Process | None:

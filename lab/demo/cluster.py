@@ -162,8 +162,8 @@ class DemoCluster(ABC):
 
 
 def new_authkeys() -> str:
-    """Return the text of an authkeys file with a random key."""
-    return f"auth 1\n1 sha256 {secrets.token_hex(32)}\n"
+    """Return the text of an authkeys file with a random key. Commands between the nodes require encryption."""
+    return f"auth 1\n1 aes256-gcm {secrets.token_hex(32)}\n"
 
 
 def write_fence_agent(path: Path) -> None:
@@ -175,6 +175,11 @@ def write_init_script(path: Path, example: Path, **settings: object) -> None:
     """Install an init script that runs the example's web server with the given `HTTPD_` variables."""
     variables = (f"HTTPD_{name.upper()}={value}" for name, value in (settings | {"python": sys.executable}).items())
     _write_script(path, _HTTPD.format(command=shlex.join([*variables, "sh", str(example / "init.d/httpd")])))
+
+
+def write_ssh_refusal(path: Path) -> None:
+    """Install a replacement for ssh or scp that fails without contacting any host."""
+    _write_script(path, "#!/bin/sh\necho 'SSH is not available in the demo cluster' >&2\nexit 255\n")
 
 
 def _write_script(path: Path, text: str) -> None:

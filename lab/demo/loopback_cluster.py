@@ -1,6 +1,5 @@
 """The demo cluster on loopback addresses, which needs no privileges."""
 
-import shutil
 import subprocess
 import tempfile
 import threading
@@ -12,7 +11,14 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import child_command
 from lab import console
 from lab.console import Call
-from lab.demo.cluster import SETTINGS, DemoCluster, new_authkeys, write_fence_agent, write_init_script
+from lab.demo.cluster import (
+    SETTINGS,
+    DemoCluster,
+    new_authkeys,
+    write_fence_agent,
+    write_init_script,
+    write_ssh_refusal,
+)
 from lab.loopback import PREFIX, LoopbackCluster, drop_heartbeats, free_port
 from lab.namespaces.fencing import PowerSwitch
 from lab.namespaces.node import LabError
@@ -47,6 +53,9 @@ class LoopbackDemo(DemoCluster):
         self._power_lock = threading.RLock()
         self._cluster = LoopbackCluster(self.directory, addresses)
         self._cluster.write_files(SETTINGS, new_authkeys(), self._port)
+        for program in ("ssh", "scp"):  # The names of the nodes may resolve to other hosts.
+            write_ssh_refusal(self.directory / "bin" / program)
+        (self.directory / "remote").mkdir(0o700)
         for node in nodes:
             self._write_files(node, example)
         self._power = PowerSwitch(self.directory / "power", self._fence)
@@ -56,12 +65,18 @@ class LoopbackDemo(DemoCluster):
         (base / "www").mkdir()
         (base / "www/index.html").write_text(f"<h1>served by {node}</h1>\n")
         (base / "home/cib").symlink_to(directories.cib)
+        # Commands that copy a file use the same path on every node, so the nodes share their users and certificates.
+        directories.remote.symlink_to(self.directory / "remote")
         write_fence_agent(base / "agents/fence_lab")
         write_init_script(
             base / "init.d/httpd", example,
             listen=f"{SERVICE}:{self._web_port}", document_root=base / "www", pidfile=directories.run / "httpd.pid",
         )  # fmt: skip
-        self._cluster.variables[node] = {FENCE_VARIABLE: str(base / "agents"), LSB_VARIABLE: str(base / "init.d")}
+        self._cluster.variables[node] = {
+            "PATH": f"{self.directory / 'bin'}:{self._cluster.environment(node)['PATH']}",
+            FENCE_VARIABLE: str(base / "agents"),
+            LSB_VARIABLE: str(base / "init.d"),
+        }
 
     def _primitives(self) -> dict[str, str]:
         return {}
@@ -114,7 +129,7 @@ class LoopbackDemo(DemoCluster):
         if node in self._off:
             raise LabError(f"{node} is off")
         environment = self._cluster.environment(node)
-        return ["sh", "-c", 'cd && exec "$@"', "sh", *argv], environment
+        return self._cluster.marked(node, ["sh", "-c", 'cd && exec "$@"', "sh", *argv]), environment
 
     def probe(self) -> Recording:
         command = [*child_command("lab.probe"), SERVICE, str(self._web_port)]
@@ -124,12 +139,7 @@ class LoopbackDemo(DemoCluster):
         return []
 
     def console(self, node: str) -> str:
-        first = next((name for name in self.nodes if self.directories(name).remote.exists()), node)
-        if first not in self._off:
-            self._console_of(first)
         for other in self.nodes:
-            if not self.directories(other).remote.exists() and self.directories(first).remote.exists():
-                shutil.copytree(self.directories(first).remote, self.directories(other).remote)
             if other not in self._off:
                 self._console_of(other)
         return self._console_of(node).replace("//localhost:", f"//{self._cluster.addresses[node]}:")

@@ -42,7 +42,7 @@ _NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_
 # a service's user. That user must not be able to redirect a write by root.
 _WRITE = """\
 fail() { echo "$1" >&2; exit 1; }
-file=$(readlink -m -- "$1"); link=$1; new=${file%/*}/.pacekeeper-$5
+file=$(readlink -m -- "$1"); link=$1; new=${file%/*}/.pacekeeper-$5-$$
 [ -f "$file" ] || { [ ! -e "$file" ] && [ ! -L "$file" ]; } || fail "$1 is not a regular file"
 while [ -L "$link" ]; do
   case $(stat -c %u -- "$link") in 0 | "$(id -u)" | "$(stat -c %u "$file" 2>&1)") ;;

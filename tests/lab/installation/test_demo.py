@@ -1,5 +1,6 @@
 """Test the demo's output, and that the demo cleans up after it finishes, is interrupted or is killed."""
 
+import getpass
 import json
 import os
 import re
@@ -9,17 +10,23 @@ import subprocess
 import sys
 import tempfile
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 
+from host.access.remote_users import USERS
+from lab.demo.cluster import DemoCluster
 from lab.demo.command import NODES
 from lab.demo.lifecycle import EXAMPLE
 from lab.demo.loopback_cluster import LoopbackDemo
+from lab.demo.namespace_cluster import NamespaceDemo
+from lab.demo.scenario import start_service
 from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, WaitTimeout
 from lab.namespaces.waiting import wait_for
+from lab.status_recorder import StatusRecorder
+from ocf import processes
 
 ROOT = Path(__file__).parents[3]
 DEMO = [str(COMMANDS / "pacekeeper"), "demo"]
@@ -183,3 +190,36 @@ def test_loopback_console_shows_the_history_of_all_nodes(tmp_path: Path) -> None
             assert re.search(f"History from {name} before .* is missing: the log has no earlier entries", page), page
     finally:
         stage.close()
+
+
+@pytest.mark.long(seconds=30, watches=("lab/demo/", "lab/loopback.py", "host/access/remote_users.py"))
+@pytest.mark.skipif(available() != "", reason="needs root")
+@pytest.mark.parametrize("kind", [LoopbackDemo, pytest.param(NamespaceDemo, marks=pytest.mark.lab)])
+def test_the_manuals_commands_add_a_user_without_ssh(kind: type[DemoCluster]) -> None:
+    with closing(kind(NODES, EXAMPLE)) as cluster:
+        if kind is LoopbackDemo:
+            assert cluster.command(NODES[0], "sh", "-c", "command -v ssh").startswith(str(cluster.directory))
+        _start_with_service(cluster)
+        cluster.console(NODES[0])
+        cluster.command(NODES[0], "crm", "cluster", "remote", "password", "alice", stdin="open sesame 42\n")
+        cluster.command(NODES[0], "crm", "cluster", "remote", "role", "alice", "operate")
+        cluster.command(NODES[0], "crm", "cluster", "remote", "copy")
+        assert "alice" in (cluster.directories(NODES[2]).remote / USERS).read_text()
+
+
+@pytest.mark.long(seconds=25, watches=("lab/demo/", "lab/loopback.py", "ocf/anything.py"))
+def test_a_loopback_resource_belongs_to_one_node_and_ends_with_the_cluster() -> None:
+    with closing(LoopbackDemo(NODES, EXAMPLE)) as cluster:
+        _start_with_service(cluster)
+        job = f"job ocf:pacekeeper:anything binfile=/bin/sleep cmdline_options=120 user={getpass.getuser()}"
+        cluster.command(NODES[0], "crm", "-w", "configure", "primitive", *job.split(), "op", "monitor", "interval=2s")
+        health = cluster.command(NODES[0], "sh", "-c", "crm cluster health || true")
+        [pidfile] = cluster.directory.glob("*/run/anything_job.pid")
+        process = processes.process(int(pidfile.read_text()))
+    assert "CRITICAL" not in health
+    assert not processes.lives(process)
+
+
+def _start_with_service(cluster: DemoCluster) -> None:
+    with closing(StatusRecorder(lambda: cluster.directories(NODES[0]), lambda: None)) as observer:
+        start_service(cluster, observer, lambda line: None)

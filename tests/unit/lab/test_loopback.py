@@ -75,3 +75,9 @@ def test_process_without_an_environment_is_matched_by_its_command_line(cluster, 
     spawn("/bin/sh", "-c", "read line", "unrelated", environment={})
     related = spawn("/bin/sh", "-c", "read line", str(cluster.directories(NODE).run), environment={})
     assert list(cluster.processes(NODE)) == [related.pid]
+
+
+def test_marked_process_is_found_after_it_has_cleared_its_environment(cluster, spawn):
+    process = spawn(*cluster.marked(NODE, ["env", "-i", "/bin/sleep", "60"]), environment={})
+    wait_for("sleep is running", lambda: Path(f"/proc/{process.pid}/comm").read_text() == "sleep\n", 30)
+    assert (list(cluster.processes(NODE)), list(cluster.processes("node2"))) == ([process.pid], [])
