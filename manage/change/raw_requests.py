@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from cib.requests import Request, Write
-from cib.tree.xml import Element, new_element, parse_xml, to_line
+from cib.tree.xml import Element, clone, new_element, parse_xml, to_line
 from ipc.change_intent import intending
 from ipc.lazy_import import on_demand
 from manage.change.instance_layout import may_remove_instances
@@ -40,7 +40,7 @@ def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool
     if not may_remove_instances(current, wanted):
         return backend.apply(requests, force)
     edit = working_copy.WorkingCopy(current, with_status=False)
-    edit.replace_configuration(configuration_in(wanted))
+    edit.replace_configuration(clone(configuration_in(wanted)))
     edit.document.set_attribute(edit.cib, "validate-with", wanted.get("validate-with", ""))
     if not operation.review_change(backend, edit).to_stop:
         return backend.apply(requests, force)
