@@ -43,7 +43,7 @@ from pengine.transition.ordering import apply_orderings
 from pengine.transition.probes import schedule_probes
 from pengine.transition.promotions_after_probes import order_promotions_after_probes
 from pengine.transition.remote_orderings import order_remote_actions
-from pengine.transition.removed_resource_orderings import block_replacements, order_after_removed
+from pengine.transition.removed_resource_orderings import block_replacements, order_after_removed, order_removed_stops
 from pengine.transition.resource_actions import create_actions
 from pengine.transition.start_retries import schedule_start_retries
 from pengine.working_set.cluster_model import Cluster, Resource
@@ -169,6 +169,7 @@ def _run_stages(cluster: Cluster, *, complete: bool) -> None:
     schedule_fencing_and_shutdowns(cluster)
     block_replacements(cluster)
     apply_orderings(cluster)
+    order_removed_stops(cluster)
     order_after_removed(cluster)
     order_promotions_after_probes(cluster)
 

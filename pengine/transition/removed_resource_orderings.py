@@ -1,12 +1,12 @@
-"""Stop a removed resource before a resource that may replace it becomes active.
+"""Order the stops of removed resources, whose constraints were removed with them.
 
 A rename appears as one removed and one new resource. Pacemaker does not order the two, so both can use the same data at
-once. These rules apply only with `ClusterState.as_run`.
+once. It also stops all removed resources at the same time. These rules apply only with `ClusterState.as_run`.
 """
 
 from __future__ import annotations
 
-from itertools import product
+from itertools import pairwise, product
 
 from cib.values.attribute_names import base_name
 from pengine.constants import OPTIONAL, ORDERED, RUNNABLE, UNRUNNABLE_FIRST_BLOCKS
@@ -32,6 +32,30 @@ def block_replacements(cluster: Cluster) -> None:
             for resource, action in successors:
                 if action.task in _ACTIVATIONS and _is_same_service(cluster, removed, resource, stop.node):
                     order_actions(stop, action, ORDERED | UNRUNNABLE_FIRST_BLOCKS)
+
+
+def order_removed_stops(cluster: Cluster) -> None:
+    """Stop the removed resources of each node one at a time, in the reverse order of their starts.
+
+    The tools stop resources before they remove them. This rule covers the other ways, such as an edited haresources
+    file. The order of the starts is the only remaining record of the dependencies.
+    """
+    stops: dict[str, list[tuple[int, Action]]] = {}
+    for removed in cluster.resources if cluster.state.as_run else ():
+        if removed.removed and not (removed.is_connection or removed.is_fence_device):
+            for stop in filter(is_due, removed.work.actions_by_task.get("stop", ())):
+                if stop.node is not None and (call := _start_call(cluster, removed, stop.node)) is not None:
+                    stops.setdefault(stop.node.name, []).append((call, stop))
+    for on_node in stops.values():
+        for (_, first), (_, then) in pairwise(sorted(on_node, key=lambda each: -each[0])):
+            order_actions(first, then, ORDERED)
+
+
+def _start_call(cluster: Cluster, resource: Resource, node: Node) -> int | None:
+    """Return the call ID of the operation that made a resource active on a node, if that operation is recorded."""
+    history = cluster.history(resource.id, node.name_lower)
+    entries = () if history is None else history.entries
+    return max((each.call_id for each in entries if each.task in _ACTIVATIONS), default=None)
 
 
 def order_after_removed(cluster: Cluster) -> None:
