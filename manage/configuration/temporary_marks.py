@@ -16,7 +16,7 @@ from manage.configuration.comments import comment_lines
 
 Procedure = Literal["apply", "restart", "move", "sbd", "remove"]
 COMMANDS: dict[Procedure, str] = {
-    "apply": "crm configure apply",
+    "apply": "crm configure",
     "restart": "crm resource restart",
     "move": "crm resource move",
     "sbd": "crm sbd",

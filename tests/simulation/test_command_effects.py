@@ -290,7 +290,7 @@ def test_killed_apply_is_finished_or_undone(apply, kind, repair):
     old = succeeds(case, "configure show")
     new = re.sub(r"(?<= )app\b", "app2", old)
     kill(case, apply(new, "--stop-removed"))
-    assert (nodes(case), unfinished(case)) == ([], ["app was stopped by an unfinished 'crm configure apply'"])
+    assert (nodes(case), unfinished(case)) == ([], ["app was stopped by an unfinished 'crm configure'"])
     assert "will start app" in succeeds(case, apply(old, "--check"))
     succeeds(case, "resource clear app -w" if repair == "clear" else apply(old if repair == "old file" else new))
     assert nodes(case)

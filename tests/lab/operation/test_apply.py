@@ -128,9 +128,9 @@ def a_rollback_respects_other_operators(site: Deployment) -> None:
 def a_renamed_resource_stops_before_its_successor_starts(site: Deployment) -> None:
     text = site.text.replace("four", "five")
     assert "four is running" in site.apply(text)["stderr"]
-    report = site.apply_during(text, "--stop-removed", "four", "stop", "configure property batch-limit=8")
+    report = site.apply_during(text, "--stop-removed", "four", "stop", "resource meta four set priority 8")
     assert (report["result"], report["applied"]) == ("failed", False), report["stderr"]
-    assert "another client changed cib-bootstrap-options" in report["stderr"]
+    assert "another client changed" in report["stderr"]
     assert "Stopped" not in site.operator("configure show four")
     assert site.apply(site.text, "--wait")["result"] == "changed"
     site.paste(block("apply.md", "To stop such resources first"))

@@ -48,9 +48,7 @@ class Cluster(FileBackend):
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
     monkeypatch.setenv(STATE_VARIABLE, str(tmp_path))
-    monkeypatch.setattr(
-        "manage.configuration.precommit_checks.check_change", lambda *_: []
-    )  # Needs a controller.
+    monkeypatch.setattr("manage.configuration.precommit_checks.check_change", lambda *_: [])  # Needs a controller.
     cluster = Cluster(tmp_path)
     clock = SimpleNamespace(sleep=cluster.sleep, monotonic=lambda: cluster.now)
     monkeypatch.setattr("ipc.system.waiting.time", clock)
