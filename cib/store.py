@@ -23,7 +23,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.disk.archived_versions import ARCHIVE
+from cib.disk.archived_versions import ARCHIVE, needed_for_undo
 from cib.disk.conflicting_copies import ConflictingCopies, KeptCib, find_base
 from cib.disk.file_operations import Files
 from cib.disk.journal import JOURNAL, Journal, JournalEntry
@@ -59,6 +59,8 @@ COMMIT_MARK = "commit-mark.json"
 ARCHIVES_MAX = 100
 """The number of archived versions to keep, as in Pacemaker."""
 
+_SUPERSEDED_MAX = 16
+"""The number of versions that may wait in memory for the archive."""
 _NO_FILE = (0, 0, 0)
 """An identity that no file has, so that any cib.xml found later counts as an external edit."""
 
@@ -96,8 +98,8 @@ class Store:
         """The last entry of the journal that cib.xml contains."""
         self._ahead: Persist | None = None
         """The newest version that is in the journal but not yet in cib.xml."""
-        self._superseded: Persist | None = None
-        """The version that `_ahead` or a direct write replaced before it was archived."""
+        self._superseded: list[Persist] = []
+        """The versions that were replaced before they were archived and that an undo needs, oldest first."""
         self._is_refusing = False
         """Whether the failure to update cib.xml from the journal was already logged."""
         self.is_kept = False
@@ -319,7 +321,9 @@ class Store:
 
     def _persist(self, effect: Persist, journal: bool) -> Persisted:
         if self._ahead is not None and self._ahead.point.digest != effect.point.digest:
-            self._superseded = self._ahead
+            needed = needed_for_undo(effect.point.recent)
+            kept = [each for each in (*self._superseded, self._ahead) if each.point.digest in needed]
+            self._superseded = kept[-_SUPERSEDED_MAX:]
         if journal and self._journal.can_append(effect.document):
             # The disk may have space for the regular files even if the journal cannot grow.
             with suppress(OSError):
@@ -332,16 +336,16 @@ class Store:
     def _write_through(self, effect: Persist) -> None:
         """Write a version to cib.xml, cib.history and the archive."""
         self._save_external_edit()
-        before, self._superseded = self._superseded, None
+        superseded, self._superseded = self._superseded, []
         if self._is_same_document(effect.point):
             # Only the stamp changed, so only the record needs to be written.
             self._replace(RECORD, self._record(effect.point, self._current))
             self._files.sync()
             self._written(effect.point)
             return
-        # A burst of commits is written once, but undoing the last commit needs the version before it.
-        if before is not None and before is not effect and not self._is_same_document(before.point):
-            self._archive(pretty_printed(before.document))
+        for before in superseded:
+            if before is not effect and not self._is_same_document(before.point):
+                self._archive(pretty_printed(before.document))
         self._write(pretty_printed(effect.document), effect.point)
 
     def _is_same_document(self, point: HistoryPoint) -> bool:

@@ -165,7 +165,8 @@ class LocalReplica:
         # The DC's writes must not outlive its term, so they are never validated in the background (see `commit`). A
         # node's writes about itself are equally small, and must not fail because of `cib.tree.size_limit`.
         at_once = not isinstance(writer, ToolWrite)
-        self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
+        intent = writer.intent if isinstance(writer, ToolWrite) else None
+        self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once, intent), now)
 
     def end_term(self, now: Milliseconds) -> None:
         """Withdraw the unacknowledged writes that this node made as the DC.

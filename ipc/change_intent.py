@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Annotated
@@ -36,23 +36,33 @@ _current: ContextVar[Intent | None] = ContextVar("intent", default=None)
 
 
 @contextmanager
-def intending(text: str = "", *, moved: str = "", moved_from: str = "", is_separate: bool = False) -> Iterator[str]:
-    """Record all commits that this thread makes in the block as one change, and yield the id of that change.
+def intending(text: str = "", *, moved: str = "", moved_from: str = "", change_id: str = "") -> Iterator[None]:
+    """Record all commits that this thread makes in the block as one change.
 
     `text` follows the user's name in the history. It may contain the names of objects but never a value, which could be
     a secret. A nested block belongs to the outer change, and its text is used only if the outer block has none. With
-    `is_separate`, it begins a change of its own.
+    a `change_id`, the block belongs to that change instead, which may span several processes.
     """
-    outer = None if is_separate else _current.get()
-    intent = Intent(os.urandom(8).hex()) if outer is None else outer
+    intent = Intent(change_id) if change_id else _current.get() or Intent(new_change_id())
     text = intent.text or (text if len(text) <= TEXT_MAX else f"{text[: TEXT_MAX - 1]}…")
     token = _current.set(Intent(intent.id, text, moved=moved[:_NAME_MAX], moved_from=moved_from[:_NAME_MAX]))
     try:
-        yield intent.id
+        yield
     finally:
         _current.reset(token)
+
+
+def new_change_id() -> str:
+    return os.urandom(8).hex()
 
 
 def current_intent() -> Intent | None:
     """Return the intent to send with a commit, or None outside `intending`. An agent's commits are automatic."""
     return AUTOMATIC if os.environ.get("OCF_RESOURCE_INSTANCE") else _current.get()
+
+
+def common_intent(intents: Sequence[Intent]) -> Intent:
+    """Return the intent that the commits of one version share, or an empty intent if they belong to several changes."""
+    if len(intents) == 1 or all(each.is_automatic for each in intents):
+        return intents[0] if intents else Intent()
+    return intents[0] if all(each.id and each.id == intents[0].id for each in intents) else Intent()

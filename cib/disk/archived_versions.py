@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from contextlib import suppress
 from html import unescape
 from pathlib import Path
+from typing import Annotated
 
 import msgspec
 
+from cib.replication.version_history import ChainEntry
+from ipc.change_intent import common_intent
+
 ARCHIVE = re.compile(r"cib-(\d+)\.raw$")
 """Matches the file name of an archived version. The highest number is the newest."""
+
+ARCHIVE_TOPIC = "archived-cib"
+"""The topic of `InspectNode` that reads an `ArchiveChunk`."""
 
 HEAD_BYTES = 4096
 """The number of leading bytes that are sure to contain the `cib` start tag."""
@@ -52,6 +60,36 @@ def archived(directory: Path) -> tuple[ArchivedCib, ...]:
         with suppress(FileNotFoundError):  # The store deletes the oldest version when it adds one.
             found.append(_read(directory / f"cib-{number}.raw"))
     return tuple(found)
+
+
+class ArchiveChunk(msgspec.Struct, frozen=True):
+    """A request for a part of a version in another node's archive. It is the question of `InspectNode`."""
+
+    version: str
+    offset: Annotated[int, msgspec.Meta(ge=0, le=1 << 40)]
+
+
+def read_archived(directory: Path, version: str, offset: int = 0, size: int = -1) -> bytes:
+    """Return a version from a store's archive, or a part of it, or b"" if it is missing. Raises `OSError`."""
+    for each in archived(directory):
+        if each.version == version:
+            with open(each.path, "rb") as file:
+                file.seek(offset)
+                return file.read(size)
+    return b""
+
+
+def needed_for_undo(history: Sequence[ChainEntry]) -> set[str]:
+    """Return the digests of the versions that must be archived even during a burst of commits.
+
+    These are the versions before and after the last commit, the administrator's last commit, and each commit of a
+    command that recorded its intent.
+    """
+    intents = [common_intent(entry.intents) for entry in history]
+    manual = [place for place, intent in enumerate(intents) if not intent.is_automatic]
+    intended = [place for place in manual if intents[place].id]
+    places = (*intended, *manual[-1:], len(history) - 1)
+    return {entry.digest for place in places for entry in history[max(place - 1, 0) : place + 1]}
 
 
 def head_of(start: bytes) -> CibHead:

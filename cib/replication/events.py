@@ -12,6 +12,7 @@ from cib.replication.background_validation import BackgroundResult, BackgroundWo
 from cib.replication.version_history import CommitMark, HistoryPoint
 from cib.requests import Request
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.change_intent import Intent
 from ipc.log.record import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
@@ -66,6 +67,7 @@ class ClientWrite(msgspec.Struct, frozen=True, tag=True):
     """The Unix time to record as `cib-last-written`, or 0 to record none."""
     at_once: bool = False
     """Whether the DC must apply the write immediately, regardless of cost, so that it cannot outlive the term."""
+    intent: Intent | None = None
 
 
 class Withdraw(msgspec.Struct, frozen=True, tag=True):

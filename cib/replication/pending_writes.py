@@ -53,6 +53,7 @@ class PendingWrites:
             force=write.force,
             written_at=write.written_at,
             at_once=write.at_once,
+            intent=write.intent,
         )
         self._waiting[number] = PendingWrite(write.id, forward, Milliseconds(now + self._deadline_ms))
         return forward

@@ -105,7 +105,8 @@ class ReplicaState:
         version = self.document.version
         if digest:
             writes = tuple(each.id for each in settled if each.configuration)
-            self.point = extend(self.point, version, digest, members, writes, forced=forced)
+            intents = tuple(each.intent for each in settled if each.intent is not None)
+            self.point = extend(self.point, version, digest, members, writes, forced=forced, intents=intents)
             self._made |= dict.fromkeys(writes, version)
             if len(self._made) > self._made_max:
                 self._made = _writes_of(self.point)

@@ -17,6 +17,7 @@ from enum import Enum
 import msgspec
 
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.change_intent import Intent
 
 RECENT_MAX = 128
 """The number of versions in a history. Older versions cannot be distinguished from diverged ones."""
@@ -58,6 +59,8 @@ class ChainEntry(msgspec.Struct, frozen=True):
     """Whether the version was forced in a partition that was not allowed to change the configuration."""
     writes: tuple[WriteId, ...] = ()
     """The writes that produced this version, used to recognise a write that is resent after a crash."""
+    intents: tuple[Intent, ...] = ()
+    """The intent of each commit that produced this version. Empty if a DC of release 1.2 ordered them."""
 
 
 class HistoryPoint(msgspec.Struct, frozen=True):
@@ -170,9 +173,10 @@ def extend(
     writes: tuple[WriteId, ...] = (),
     *,
     forced: bool = False,
+    intents: tuple[Intent, ...] = (),
 ) -> HistoryPoint:
     """Return the CIB history with a new configuration version appended. The recorded DC term stays the same."""
-    entry = ChainEntry(version.configuration, digest, point.stamp, forced, writes)
+    entry = ChainEntry(version.configuration, digest, point.stamp, forced, writes, intents)
     confirmed = point.confirmed if forced else version.configuration
     return HistoryPoint(version, digest, point.stamp, confirmed, (*point.recent, entry)[-RECENT_MAX:], members)
 

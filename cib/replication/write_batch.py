@@ -22,6 +22,7 @@ from cib.replication.replica_state import ReplicaSettings, ReplicaState
 from cib.tree.elements import Attributes, attributes_of
 from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
+from ipc.change_intent import AUTOMATIC, Intent
 from ipc.size_limits import CONFIGURATION_VARIABLE
 
 _ROOT = "/cib"
@@ -152,7 +153,8 @@ class Batch:
         self, forward: Forward, results: tuple[bytes, ...], *, configuration: bool, was_so: bool = False
     ) -> None:
         """Record that a write was applied to the document."""
-        settled = Settled(forward.id, forward.floor, self._holding.version, configuration, results)
+        intent = _intent_of(forward) if configuration and not was_so else None
+        settled = Settled(forward.id, forward.floor, self._holding.version, configuration, results, intent)
         self._accepted.append(AcceptedWrite(settled, forward.force, was_so))
 
     def _validate(self, document: Document) -> tuple[Report, ...]:
@@ -205,6 +207,12 @@ class Batch:
         self._changes = ()
         self._source = self._holding.version
         return accepted, source
+
+
+def _intent_of(forward: Forward) -> Intent:
+    if forward.at_once:  # Only the controllers' own writes have this flag.
+        return AUTOMATIC
+    return msgspec.structs.replace(forward.intent or Intent(), user=Subject.of(forward.user).user)
 
 
 def _merge_volatile(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:

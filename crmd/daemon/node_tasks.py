@@ -19,6 +19,7 @@ from typing import IO
 
 import msgspec
 
+from cib.disk.archived_versions import ARCHIVE_TOPIC, ArchiveChunk, read_archived
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.events import NodeTaskDone, RunNodeTask
 from crmd.incidents.last_drill_result import LAST_DRILL, load_drill_result
@@ -30,6 +31,7 @@ from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
+from ipc.transport.safe_decoding import from_json
 from lrmd.agent_environment import base_environment
 
 PIECE_BYTES = 256 * 1024
@@ -100,6 +102,8 @@ class NodeTasks:
                 return Output(0, 0, await asyncio.to_thread(self._read_incidents, request.since_ms))
         if isinstance(request, ReadOutput):
             return await self._output_chunk(request.key, request.offset)
+        if isinstance(request, InspectNode) and request.topic == ARCHIVE_TOPIC:
+            return await asyncio.to_thread(self._read_archive, request.question)
         if isinstance(request, InspectNode):
             result = await self._inspector.run(request.topic, request.question)
             return Output(0, result.code, result.out, result.err)
@@ -113,6 +117,14 @@ class NodeTasks:
         if since_ms == LAST_DRILL:
             return zlib.compress(msgspec.json.encode(load_drill_result(self._directories.state / DIRECTORY)))
         return zlib.compress(msgspec.json.encode(self._incidents.account(since_ms)))
+
+    def _read_archive(self, question: bytes) -> Output | Failed:
+        try:
+            wanted = from_json(question, ArchiveChunk)
+        except msgspec.MsgspecError as error:
+            return Failed(0, exit_codes.PROTOCOL, f"invalid request for an archived version: {error}")
+        out = read_archived(self._directories.cib, wanted.version, wanted.offset, PIECE_BYTES)
+        return Output(0, 0, out, more=len(out) == PIECE_BYTES)
 
     async def _command(self, request: RunCommand, asker: str) -> Output | Failed:
         line = one_line(shlex.join(request.words), 500)
