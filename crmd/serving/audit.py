@@ -70,6 +70,7 @@ class RequestSummary(NamedTuple):
 
     text: str
     changes: tuple[CibChange, ...] = ()
+    intent: str = ""
 
     @property
     def fields(self) -> dict[str, str | int | bool]:
@@ -78,7 +79,8 @@ class RequestSummary(NamedTuple):
             return {"request": one_line(self.text, _TEXT_MAX)}
         changes = one_line(",".join(map(":".join, self.changes[:CHANGES_SHOWN])), _TEXT_MAX)
         more = len(self.changes) - CHANGES_SHOWN
-        return {"changes": changes, "more": more} if more > 0 else {"changes": changes}
+        optional: dict[str, str | int] = {"more": max(more, 0), "intent": one_line(self.intent)}
+        return {"changes": changes} | {name: value for name, value in optional.items() if value}
 
 
 def summarise(request: ClientRequest) -> RequestSummary:
@@ -88,7 +90,8 @@ def summarise(request: ClientRequest) -> RequestSummary:
     changes = tuple(change for one in request.requests if one.op != "query" for change in _changes(one))
     shown = ", ".join(" ".join(change).rstrip() for change in changes[:CHANGES_SHOWN])
     more = f", and {len(changes) - CHANGES_SHOWN} more" if len(changes) > CHANGES_SHOWN else ""
-    return RequestSummary(f"change the CIB: {shown}{more}" if changes else "", changes)
+    intent = request.intent.text if request.intent else ""
+    return RequestSummary(f"change the CIB: {shown}{more}" if changes else "", changes, intent)
 
 
 def _description(request: ClientRequest) -> str:

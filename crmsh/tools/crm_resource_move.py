@@ -10,9 +10,10 @@ from crmsh.invocation.terminal_messages import write_message
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.move_and_ban import intending_move
 from manage.actions.move_constraints import ban, clear, lifetime_end, node_of, parent_scope_notice, prefer
 from manage.actions.resource_parameters import find_resource_for_tool
-from manage.cib_backend import Backend
+from manage.cib_backend import Backend, read_cib
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import placed_on
@@ -60,7 +61,8 @@ def move(call: ToolCall, backend: Backend) -> int:
     if here == [node] and not call.given.has("force"):
         raise ActionError(exit_codes.EXISTS, f"{name} is already active on {node}")
     end = _end(call)
-    edit(backend, lambda copy: prefer(copy, name, node, _role(call, copy, name), end), call.given.has("force"))
+    with intending_move(read_cib(backend), name, node):
+        edit(backend, lambda copy: prefer(copy, name, node, _role(call, copy, name), end), call.given.has("force"))
     _note_parent_affected(call, backend, name)
     return exit_codes.OK
 

@@ -16,6 +16,7 @@ from host.rolling_restart import checks, maintenance, run_state, service
 from host.rolling_restart.prediction import NodePlan, predict
 from host.rolling_restart.run_state import Event, Run
 from ipc import exit_codes
+from ipc.change_intent import intending
 from ipc.tool_error import Failure
 from manage.actions import cluster_lock
 from manage.actions import rolling_restart_record as record
@@ -109,18 +110,19 @@ def _unknown_replication(replicas: list[Replica], results: list[Readiness]) -> d
 
 def start(backend: Backend, run: Run) -> None:
     """Claim the cluster for a planned run, and start its coordinator."""
-    try:
-        cluster_lock.hand_over(backend, _PURPOSE, [record.create(backend.parsed(), run.record)])
-    except Failure:
-        cluster_lock.reject_unfinished(backend.parsed())
-        raise
-    try:
-        with run_state.locked():  # The coordinator of an aborted run may still be exiting.
-            _save_as_running(backend, run, f"the rolling {run.verb} has started")
-        service.start()
-    except (Failure, ClientError, OSError):
-        backend.apply(record.erase(run.key))
-        raise
+    with run.intending():
+        try:
+            cluster_lock.hand_over(backend, _PURPOSE, [record.create(backend.parsed(), run.record)])
+        except Failure:
+            cluster_lock.reject_unfinished(backend.parsed())
+            raise
+        try:
+            with run_state.locked():  # The coordinator of an aborted run may still be exiting.
+                _save_as_running(backend, run, f"the rolling {run.verb} has started")
+            service.start()
+        except (Failure, ClientError, OSError):
+            backend.apply(record.erase(run.key))
+            raise
 
 
 def resumable(backend: Backend) -> Run:
@@ -158,14 +160,16 @@ def _save_as_running(backend: Backend, run: Run, text: str) -> None:
     run.known_fencings = frozenset(each for each in backend.client().fence_history() if each.state.is_over)
     run.state, run.problem, run.since, run.boot_id = "running", "", int(time.time()), run_state.boot_id()
     run.events.append(Event(run.since, text))
-    backend.apply([record.update(run.record)])
+    with run.intending():
+        backend.apply([record.update(run.record)])
     run_state.save(run)
 
 
 def abort(backend: Backend) -> tuple[Progress, list[str]]:
     """End the unfinished run without moving any resource. Return its last state, and warnings about what remains."""
     found = _unfinished(backend)
-    backend.apply(record.erase(found.key))  # From here on, the coordinator can no longer change the CIB.
+    with intending("aborted the rolling restart"):
+        backend.apply(record.erase(found.key))  # From here on, the coordinator can no longer change the CIB.
     document, warnings = backend.parsed(), []
     bans = list(record.bans(document, found.key).values())
     if found.phase in ("update", "restart"):

@@ -222,7 +222,7 @@ class Coordinator:
         run = self._run
         if (checks.standby_to_restore(self._backend.parsed(), run.node) is None) != (run.standby_before is None):
             value = run.standby_before or "on"
-            self._backend.client().update_attribute("standby", value, node=run.node, lifetime="forever")
+            self._backend.client().update_attribute("standby", None if value == "off" else value, node=run.node)
             self._report(f"{run.node}: restored standby={value}")
             self._idle_since = None
 
@@ -343,7 +343,7 @@ def _publish_stop() -> None:
     def publish() -> bool:
         if (run := run_state.load()) is None or run.state != "stopped":
             return True
-        with suppress(ClientError), Client.connect() as client:
+        with suppress(ClientError), Client.connect() as client, run.intending():
             client.apply([record.update(run.record)])
             return True
         return False
@@ -355,7 +355,8 @@ def main() -> None:
     """Continue the stored run, if there is one."""
     with run_state.locked():
         if (run := run_state.load()) is not None and run.state == "running":
-            Coordinator(run).run()
+            with run.intending():
+                Coordinator(run).run()
         service.remove()
     _publish_stop()
 

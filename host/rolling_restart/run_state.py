@@ -8,7 +8,7 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Literal
 
@@ -16,6 +16,7 @@ import msgspec
 
 from crmd.messages import FenceRecord
 from ipc import exit_codes
+from ipc.change_intent import intending
 from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
@@ -99,6 +100,10 @@ class Run(msgspec.Struct, kw_only=True):
     def needs_standby(self) -> bool:
         """Whether the current phase relies on the node's standby."""
         return not self.no_downtime and self.phase in ("drain", "update", "restart")
+
+    def intending(self) -> AbstractContextManager[None]:
+        """Record the commits in a block as part of this run, which is one change in the history."""
+        return intending(f"ran a rolling {self.verb}", change_id=self.key)
 
     def is_late(self, now: float) -> bool:
         """Return whether the current phase has timed out."""

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import AbstractContextManager
+
 from msgspec import Struct
 
+from cib.document import Document
+from cib.tree.xml import Element
+from ipc.change_intent import intending
 from manage.actions.edit_configuration import ActionError
 from manage.actions.move_constraints import (
     ban,
@@ -19,6 +24,8 @@ from manage.configuration.temporary_marks import procedure_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.goals import Goal, Wanted
 from manage.status.queries import placed_on
+from manage.status.reader import read_status
+from manage.status.resource_location import find_views
 
 
 class Constrained(Struct, frozen=True):
@@ -79,6 +86,21 @@ def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, for
         )
     goal = Goal(Wanted.MOVED_TO, name, checked_node(copy, node))
     return Constrained(name, prefer(copy, name, node, end=end), goal, end, whole)
+
+
+def intending_move(cib: Element, resource: str, node: str) -> AbstractContextManager[None]:
+    """Record the commits in a block as a move, with the node to which an undo returns the resource."""
+    origin = origin_of(cib, resource)
+    direction = f"to {node}" if node else f"away from {origin or 'its node'}"
+    return intending(f"moved {resource} {direction}", moved=resource, moved_from=origin)
+
+
+def origin_of(cib: Element, resource: str) -> str:
+    """Return the only node on which a resource is promoted, or else runs. Return "" if there is no single node."""
+    parts = (part for view in find_views(read_status(Document(cib)).resources, resource) for part in view.primitives())
+    promoted = {node.name for part in parts if part.role == "Promoted" for node in part.nodes}
+    nodes = list(promoted) or placed_on(cib, resource)
+    return nodes[0] if len(nodes) == 1 else ""
 
 
 CLEAR_COMMAND = "crm resource clear"

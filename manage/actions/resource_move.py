@@ -9,10 +9,10 @@ from msgspec import Struct
 from cib.tree.xml import Element, clone
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError, edit
-from manage.actions.move_and_ban import CLEAR_COMMAND, Constrained, move
+from manage.actions.move_and_ban import CLEAR_COMMAND, Constrained, intending_move, move
 from manage.actions.move_constraints import clear_preferences, lift_ban, move_constraints_of, prefer
 from manage.actions.wait_idle import PendingActions
-from manage.cib_backend import Backend
+from manage.cib_backend import Backend, read_cib
 from manage.configuration.comments import set_comments
 from manage.configuration.predicted_actions import interruptions, steps_of
 from manage.configuration.sections import section_for
@@ -117,6 +117,21 @@ def move_and_wait(
     If the move fails, or the service crashes on the target, the resource's earlier constraints are restored. If the
     wait is interrupted, the marked constraint remains, because removing it could interrupt the service a second time.
     """
+    with intending_move(read_cib(backend), resource, node):
+        return _move_and_wait(backend, resource, node, on_progress, end, keep=keep, unchecked=unchecked, force=force)
+
+
+def _move_and_wait(
+    backend: Backend,
+    resource: str,
+    node: str,
+    on_progress: OnProgress,
+    end: str,
+    *,
+    keep: bool,
+    unchecked: bool,
+    force: bool,
+) -> CompletedMove:
     watch = ChangeWatch(backend)
 
     def begin(copy: WorkingCopy) -> tuple[Constrained, list[Element]]:

@@ -158,6 +158,8 @@ def _changed(entry: LogEntry) -> Happening | None:
     """Return the timeline event for a user's request, including the user and the program."""
     fields, is_refused = entry.fields, entry.event == "tool.refused"
     text = _cib_changes(entry) if "changes" in fields else fields.get("request", entry.text)
+    if "intent" in fields:
+        text = f"{fields['intent']} ({text})"
     if "reason" in fields:
         text += f": {fields['reason']}"
     version = ".".join(fields.get("version", "").split(".")[:2])

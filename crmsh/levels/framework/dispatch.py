@@ -23,6 +23,7 @@ from crmsh.levels.framework.command_lookup import EVERYWHERE, REPORTS, expand_ke
 from crmsh.levels.framework.dry_run import has_side_effects, refuse_in_trial, run_dry, runs_on_copy
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.root import LEVEL as ROOT
+from ipc.change_intent import intending
 from ipc.lazy_import import on_demand
 from ipc.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
@@ -221,7 +222,7 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
             reports = (level.name, command.name) != ("configure", "import")  # which prints its own preview
             run_dry(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
             return
-        with command_progress.reporting_outcome(session, level.name) if command.changes else nullcontext():
+        with intending(), command_progress.reporting_outcome(session, level.name) if command.changes else nullcontext():
             command.run(session, arguments)
     finally:
         if answers:

@@ -72,7 +72,8 @@ def move(session: ShellSession, arguments: list[str]) -> None:
     if not is_forced:
         warn_about_destinations(session, lambda copy: move_and_ban.move(copy, arguments[0], node, end))
     if not (is_live and waits) or session.dry_run:
-        edit_and_report(session, change)
+        with move_and_ban.intending_move(current.cib, arguments[0], node):
+            edit_and_report(session, change)
         return
     progress = partial(print_progress, session)
     done = move_and_wait(
