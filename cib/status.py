@@ -17,7 +17,7 @@ import msgspec
 from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import serialise
-from cib.typed_views.change_events import Change, classify
+from cib.typed_views.change_events import RELOAD_OF, Change, classify
 from cib.values.attribute_names import attribute_id, transient_place
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
@@ -52,6 +52,7 @@ __all__ = [
     "update_remote_state",
 ]
 
+RELOADS = ("reload", "reload-agent")
 PENDING_RC = 193
 """`rc-code` of an operation without a result."""
 
@@ -124,6 +125,8 @@ class OperationRecord(msgspec.Struct, frozen=True):
     error_lines: tuple[str, ...] = ()
     tolerated: ToleratedFailures | None = None
     immediate: bool | None = None
+    is_reload: bool = False
+    """Whether the operation was a reload, which `operation` does not show. See `recorded_task`."""
 
     @property
     def expected_rc(self) -> int:
@@ -158,7 +161,7 @@ def recorded_task(action: str, status: int) -> str:
     A completed reload is recorded as a start, so that later parameter comparisons use its digest. An incomplete reload
     is recorded as a monitor.
     """
-    if action not in ("reload", "reload-agent"):
+    if action not in RELOADS:
         return action
     return "start" if status == _STATUS_DONE else "monitor"
 
@@ -302,6 +305,8 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
         values.append((TOLERATED_FAILURES, record.tolerated.to_attribute(record.call_id, record.last_rc_change)))
     if record.immediate is not None and not failed(record):
         values.append((IMMEDIATE_MONITOR, to_attribute(record.call_id, is_enabled=record.immediate)))
+    if record.is_reload:
+        values.append((RELOAD_OF, f"{record.call_id}:{record.last_rc_change}"))
     values += record.user_data
     return f"{tag('lrm_rsc_op', values)}/>"
 

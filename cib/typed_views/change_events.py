@@ -18,6 +18,8 @@ from cib.values.attribute_names import transient_name
 from cib.values.scalars import leading_integer
 from ipc.text.integer_parsing import is_number
 
+RELOAD_OF = "reload-of"
+"""The attribute that marks a history entry as a reload. It names the call, because an update cannot remove it."""
 _DONE, _NOT_INSTALLED = 0, 7
 _NO_RESULT = (-1, 1)
 """The `op-status` values for pending and cancelled operations."""
@@ -70,6 +72,8 @@ class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
     last_rc_change: int
     exit_reason: str
     exec_ms: int = 0
+    is_reload: bool = False
+    """Whether a start or monitor entry is the result of a reload."""
 
     @property
     def has_failed(self) -> bool:
@@ -326,4 +330,5 @@ def operation_of(node: str, resource: str, values: dict[str, str]) -> OperationR
         last_rc_change=number("last-rc-change", 0),
         exit_reason=values.get("exit-reason", ""),
         exec_ms=number("exec-time", 0),
+        is_reload=values.get(RELOAD_OF) == f"{values.get('call-id')}:{values.get('last-rc-change')}",
     )

@@ -56,6 +56,8 @@ def describe(event: Occurrence) -> str:
             return f"attribute {event.attribute} on {node} {change}"
         case Code.TICKET:
             return f"ticket {objects} was {'put in standby' if event.value == 'standby' else event.value}"
+        case Code.STANDBY | Code.ONLINE | Code.CONFIGURATION if event.intent:
+            return f"{event.user or 'an administrator'} {event.intent}{_optional(' ({})', node)}"
         case Code.STANDBY | Code.ONLINE:
             change = "put in standby" if event.code == Code.STANDBY else "taken out of standby"
             return f"{node} was {change}{_optional(' by {}', event.user)}"

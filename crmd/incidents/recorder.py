@@ -8,15 +8,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
 from cib.document import Document
 from cib.patches.patch import Patch
+from cib.replication.events import Persist
+from cib.replication.version_history import ChainEntry
 from cib.typed_views.status_view import node_states
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
 from crmd.incidents.input_events import Fact, FactCollector, NodeLost, PeersRan, fact_from_result
 from crmd.incidents.outage_detection import IncidentBuilder
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
-from pengine.causes.incident_events import Code
+from crmd.request_origin import one_line
+from ipc.change_intent import common_intent
+from pengine.causes.incident_events import Cause, Code
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_MS = 250
@@ -50,6 +56,8 @@ class IncidentRecorder:
         """The lost members that the local CIB still shows as online, as `_online_members` returns them."""
         self._asked: tuple[ClusterState, int, int, int] | None = None
         """The state, the time, the time of the first change, and the number of facts at the last `Look`."""
+        self._history: tuple[ChainEntry, ...] = ()
+        """The recent configuration versions, with their intents."""
         self.state: ClusterState | None = None
         self.seen: Seen | None = None
         """The last answer to a `Look`."""
@@ -69,6 +77,8 @@ class IncidentRecorder:
                 was_idle = self.state is not None and self.state.idle
                 is_due = is_due or (self._has_open and effect.state.idle and not was_idle)
                 self.state = effect.state
+            elif isinstance(effect, Persist):
+                self._history = effect.point.recent
             elif isinstance(effect, CibReplaced) or (isinstance(effect, CibPatched) and _matters(effect.patch)):
                 is_due = True
         if is_due:
@@ -125,6 +135,21 @@ class IncidentRecorder:
         untraced = chronicle.untraced
         is_overdue = untraced[-1].until - untraced[0].until > BACKLOG_MS
         return Trace(untraced) if self.state.idle or not may_delay or is_overdue else None
+
+    def apply_causes(self, chronicle: IncidentBuilder, causes: Sequence[Cause | None]) -> list[Incident]:
+        """Record the causes that the scheduler process found, and return the incidents that ended."""
+        return chronicle.traced([each and self._with_intent(each) for each in causes])
+
+    def _with_intent(self, cause: Cause) -> Cause:
+        """Add the author and intent to a configuration change, if all its commits belong to one recorded change."""
+        if cause.versions is None or cause.event.code not in (Code.CONFIGURATION, Code.STANDBY, Code.ONLINE):
+            return cause
+        before, after = cause.versions
+        commits = (intent for each in self._history if before < each.version <= after for intent in each.intents)
+        intent = common_intent([each for each in commits if not each.is_automatic])
+        if not intent.text:
+            return cause
+        return replace(cause, event=replace(cause.event, user=intent.user, intent=one_line(intent.text)))
 
 
 def _online_members(document: Document) -> set[tuple[str, int]]:

@@ -140,7 +140,8 @@ class IncidentTracker:
                 text = f"the cause of an incident could not be determined: {answer.trouble}"
                 self._counted.log("trace", Note("warning", "incidents.untraced", text))
             if answer.causes:
-                self._keep([msgspec.json.encode(each) for each in chronicle.traced(answer.causes)], chronicle)
+                ended = self._recorder.apply_causes(chronicle, answer.causes)
+                self._keep([msgspec.json.encode(each) for each in ended], chronicle)
 
     def _prune_starts(self) -> None:
         """Drop the timings of deleted resources, but only once the timings have doubled, as this reads the CIB."""

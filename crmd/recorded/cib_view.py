@@ -637,6 +637,7 @@ def _record(name: str, result: Finished) -> status.OperationRecord:
         error_lines=result.error_lines or (),
         tolerated=result.tolerated or None,
         immediate=result.immediate if isinstance(result.immediate, bool) else None,
+        is_reload=operation.action in status.RELOADS,
         last_rc_change=result.changed_at,
         exec_ms=result.exec_ms,
         queue_ms=result.queue_ms,

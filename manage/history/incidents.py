@@ -140,7 +140,7 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
 def timeline(incident: Incident) -> list[TimelineEntry]:
     """Return an incident's cause, followed by its other steps and the ends of its outages in time order.
 
-    Services that recovered in the same second on the same nodes share one entry.
+    Services that returned in the same second on the same nodes share one entry.
     """
     over = [each for each in incident.outages if each.back_at]
     is_long = len({(each.back_at // 1000, each.nodes) for each in over}) > RECOVERIES_MAX
@@ -150,7 +150,8 @@ def timeline(incident: Incident) -> list[TimelineEntry]:
     cause, *entries = (TimelineEntry(step.at, step.text, step.times) for step in incident.steps)
     for (_, nodes), outages in together.items():
         names = _services(outages)
-        text = f"{names} recovered on {listed(nodes)}" if nodes else f"stop of {names} requested"
+        verb = "running" if incident.is_planned else "recovered"
+        text = f"{names} {verb} on {listed(nodes)}" if nodes else f"stop of {names} requested"
         entries.append(TimelineEntry(max(each.back_at for each in outages), text, outages=tuple(outages)))
     return [cause, *sorted(entries, key=lambda entry: entry.at)]
 

@@ -7,6 +7,7 @@ from enum import StrEnum
 from msgspec import Struct
 
 from cib.typed_views.change_events import OperationRecorded
+from cib.values.version import ConfigurationVersion
 
 
 class Code(StrEnum):
@@ -57,6 +58,8 @@ class Occurrence(Struct, frozen=True, omit_defaults=True):
     objects: tuple[str, ...] = ()
     detail: str = ""
     """Text from an agent or another component, for display only."""
+    intent: str = ""
+    """What the user did with a configuration change, such as `moved web to node2`. For display only."""
 
 
 class Interruption(Struct, frozen=True):
@@ -90,6 +93,8 @@ class Cause(Struct, frozen=True):
     stop: StopReason | None = None
     by_drill: bool = False
     """Whether a drill of the event's node made the change."""
+    versions: tuple[ConfigurationVersion, ConfigurationVersion] | None = None
+    """The configuration versions before and after the change."""
 
 
 class Result(Struct, frozen=True, array_like=True):

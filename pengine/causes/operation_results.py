@@ -81,6 +81,8 @@ class ResultReader:
     def _matters(self, entry: OperationRecorded) -> bool:
         if entry.has_failed:
             return True
+        if entry.is_reload:  # It is recorded as a start, but the resource kept running.
+            return False
         if entry.status != DONE:
             return entry.status == PENDING and entry.operation in ("stop", "demote")
         if entry.is_probe and entry.rc == RC_NOT_RUNNING:

@@ -14,6 +14,7 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.values.version import CibVersion
 from pengine.causes.incident_events import Cause, Code, Interruption, Occurrence, StopReason
 from pengine.causes.scheduler_input_diff import Change, changes
 from pengine.causes.scheduler_input_history import Input
@@ -106,7 +107,8 @@ class Tracer:
                 if place in plan.interrupted:
                     trial = without
                 elif place in plan.active:  # otherwise the undone change merely made the resource known
-                    return Cause(after.at, change.event, actual.interrupted[place], change.by_drill)
+                    old, new = (CibVersion.of(each.state.attributes).configuration for each in (before, after))
+                    return Cause(after.at, change.event, actual.interrupted[place], change.by_drill, (old, new))
             if earlier.expires_by(after.at):
                 trial = self._at_time(trial, before.at)
                 if place not in (yield from self._plan(trial)).interrupted:

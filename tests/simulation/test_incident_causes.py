@@ -10,6 +10,7 @@ from crmd import running_drill_record
 from crmd.events import ClientAsked
 from crmd.incidents.recorder import PAUSE_MS
 from crmd.messages import ApplyCib, Fence, UpdateAttribute
+from ipc.change_intent import Intent
 from lab.simulator.bundles import CLONED, meta
 from lab.simulator.incidents.actions import Action
 from lab.simulator.incidents.cluster import run_seed
@@ -20,6 +21,8 @@ from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
 from lab.sweep.outage_faults import OUTAGES
 from lab.sweep.outage_setups import OutageSetup
+from lrmd.messages import AgentTraits
+from manage.history.incidents import timeline
 from pengine.causes import root_cause_tracing, scheduler_input_history
 from tests.simulation.remote_stage import location
 
@@ -32,7 +35,7 @@ ORDER = '<rsc_order id="db-first" first="db" then="site"/>'
 class Site(Stage):
     """a is the DC. The group `site` prefers `home`, and `db` prefers c."""
 
-    def __init__(self, constraints="", resources="", home="b"):
+    def __init__(self, constraints="", resources="", home="b", traits=None):
         remotes = () if home in MEMBERS else (home,)
         cib = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="cib-bootstrap-options">
@@ -46,13 +49,15 @@ class Site(Stage):
 </configuration><status/></cib>"""
         super().__init__(*MEMBERS, cib=cib, remotes=remotes)
         self.recorded = IncidentLog(self)
+        for machine in self.machines.values():
+            machine.resources.traits = traits
         self.boot(*MEMBERS, *remotes)
         self.run(10)
         self.install(*MEMBERS)
         self.run(3000)
 
-    def change(self, *requests, user="alice"):
-        self.give("a", ClientAsked(1, ApplyCib(1, requests), user, "crm"))
+    def change(self, *requests, user="alice", intent=None):
+        self.give("a", ClientAsked(1, ApplyCib(1, requests, intent=intent), user, "crm"))
         self.run(20)
 
     def add(self, section, xml):
@@ -99,6 +104,31 @@ def test_a_move_names_its_author_and_includes_dependent_services():
     assert site.history() == [("alice changed the configuration with crm (at-db-a)", True, ["db", "site"])]
     reasons = {each.service: each.stop.reason for each in site.recorded.incidents()[0].outages}
     assert reasons == {"db": "moves-away", "site": "required"}
+
+
+def test_a_planned_move_is_described_by_its_intent():
+    site = Site()
+    site.decoy()
+    constraint = Request("modify", "constraints", xml=location("db", "a", 500).encode(), allow_create=True)
+    site.change(constraint, set_property("remark", "x"), intent=Intent("1", "moved db to a"))
+    site.decoy()
+    assert site.history() == [("alice moved db to a", True, ["db"])]
+    assert timeline(site.recorded.incidents()[0])[-1].text == "db running on a"
+
+
+@pytest.mark.parametrize(("name", "is_restart"), [("level", False), ("config", True)])
+def test_a_reload_is_not_an_outage(name, is_restart):
+    site = Site(traits=AgentTraits(restart_parameters=("config",)))
+
+    def set_parameter(name, value):
+        pair = f'<instance_attributes id="ia"><nvpair id="{name}" name="{name}" value="{value}"/></instance_attributes>'
+        site.change(Request("modify", "resources", xml=primitive("web", pair).encode()))
+
+    set_parameter("level", 1)
+    assert site.history() == []
+    assert any("reload-agent web" in line for line in site.trace)
+    set_parameter(name, 2)
+    assert site.history() == [("alice changed the configuration with crm (site)", True, ["site"])] * is_restart
 
 
 def test_changes_that_are_observed_together_are_not_blamed_on_the_last_author(monkeypatch):

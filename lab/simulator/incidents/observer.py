@@ -96,5 +96,5 @@ class _NodeRecorder:
         ended += self._recorder.apply_states(self._chronicle, self._ask(look)) or ()
         while (trace := self._recorder.trace(self._chronicle)) is not None:
             if causes := self._ask(trace).causes:
-                ended += self._chronicle.traced(causes)
+                ended += self._recorder.apply_causes(self._chronicle, causes)
         self._log.unfinished[self._node] = msgspec.json.encode(self._chronicle.unfinished), self._wall_ms
