@@ -14,12 +14,14 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.patches.diff import compare
 from cib.patches.patch import Change, Delete, Patch
-from cib.tree.xml import MAX_BYTES
+from cib.tree.xml import MAX_BYTES, children
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.compression import read_at_most
 from manage.history.log_file_handle import StoredFile
-from manage.status.config_change_summary import change_labels
+from manage.status.config_change_summary import DEFAULTS, change_labels
+
+_SECTION_DEPTH = 3
 
 
 class ArchivedVersion(Struct, frozen=True):
@@ -98,4 +100,8 @@ def _labels(change: Change, before: Document, after: Document) -> list[str]:
     gone = before.find(change.path) if isinstance(change, Delete) else None
     if gone is not None and gone.tag == "nvpair" and "/crm_config/" in change.path:
         return [f"removed: option {gone.get('name', '')}"]  # The patch contains only the option's ID.
+    if gone is not None and (kind := DEFAULTS.get("".join(change.path.split("/")[3:4]))):
+        return [f"removed: {kind} {pair.get('name', '')}" for pair in gone.iter("nvpair")]
+    if gone is not None and change.path.count("/") == _SECTION_DEPTH:
+        return [f"removed: {each.get('id', '')}" for each in children(gone)]
     return change_labels(Patch(changes=(change,)), after)

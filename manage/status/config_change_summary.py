@@ -9,7 +9,7 @@ from typing import NamedTuple
 from cib.document import Document
 from cib.patches.patch import Change, Create, Delete, Modify, Patch, read_fragment, touches_configuration
 from cib.tree.elements import split_path
-from cib.tree.xml import name_of
+from cib.tree.xml import children, name_of, to_line
 from cib.values.scalars import is_true
 
 _SWITCHES = {
@@ -38,6 +38,8 @@ _KINDS = {
     "op_defaults": "the operation defaults",
 }  # fmt: skip
 """The kind of the objects in each section of the configuration."""
+DEFAULTS = {"rsc_defaults": "resource default", "op_defaults": "operation default"}
+"""The name for a value in each section of defaults."""
 _MOVE_CONSTRAINT = re.compile(r"cli-(?:ban|prefer)-(?P<resource>.+?)(?:-on-.+)?$")
 _ID_OF_SWITCH = re.compile(rf".*-(?P<name>{'|'.join([*_SWITCHES, 'target-role'])})$")
 
@@ -64,7 +66,28 @@ def change_phrases(patch: Patch, nodes: Document) -> list[str]:
 
 
 def _descriptions(patch: Patch, nodes: Document) -> Iterator[_Description]:
-    return filter(None, (_describe(change, nodes) for change in patch.changes if touches_configuration(change)))
+    for change in filter(touches_configuration, patch.changes):
+        yield from _describe_defaults(change) or filter(None, (_describe(each, nodes) for each in _by_object(change)))
+
+
+def _by_object(change: Change) -> list[Change]:
+    """Split the creation of a section into the creations of its objects."""
+    if not isinstance(change, Create) or change.path != "/cib/configuration" or change.xml.startswith(b"<!--"):
+        return [change]
+    section = read_fragment(change.xml)
+    return [Create(f"{change.path}/{name_of(section)}", 0, to_line(each).encode()) for each in children(section)]
+
+
+def _describe_defaults(change: Change) -> list[_Description]:
+    """Describe each resource or operation default that a change sets."""
+    steps, name, _ = _attribute_of(change)
+    if len(steps) < 3 or (kind := DEFAULTS.get(steps[2][0])) is None:
+        return []
+    if isinstance(change, Create):
+        names = [pair.get("name", "") for pair in read_fragment(change.xml).iter("nvpair")]
+    else:
+        names = [name] if isinstance(change, Modify) else []
+    return [_Description(f"{kind} {each}", f"set the {kind} {each}") for each in names if each]
 
 
 def label_for_enabling(attribute: str, about: str = "") -> str:
@@ -94,7 +117,7 @@ def labels_that_may_undo(deed: str) -> set[str]:
 def _describe(change: Change, nodes: Document) -> _Description | None:
     steps, name, value = _attribute_of(change)
     if len(steps) < 4:
-        return None  # Only a section was created, to hold a later change.
+        return None  # The change concerns a whole section.
     about = _object_of(steps, nodes)
     if moved := _MOVE_CONSTRAINT.match(about):
         resource = moved["resource"]
