@@ -46,10 +46,12 @@ def _merge(
         return None if theirs is None else clone(theirs)
     if _same(theirs, old) or _same(theirs, yours):
         return None if yours is None else clone(yours)
+    if old is not None and (theirs is None or yours is None) and _holds_independent_pairs(old, around):
+        return _merge_deleted_set(old, theirs, yours, around, winner)
     if theirs is None or yours is None or tag_of(theirs) != tag_of(yours):
         raise ConflictingEdits
     tag = tag_of(theirs)
-    if tag not in _MERGEABLE and (tag, around) != (_PAIRS_OF_NODES, "node"):
+    if tag not in _MERGEABLE and not _holds_independent_pairs(theirs, around):
         raise ConflictingEdits
     if old is None:
         if tag not in (*_PAIRS, _PAIRS_OF_NODES):
@@ -61,6 +63,21 @@ def _merge(
     _merge_attributes(woven, dict(old.items()), dict(yours.items()), winner)
     _merge_children(woven, old, theirs, yours, winner)
     return woven
+
+
+def _holds_independent_pairs(element: Element, around: str) -> bool:
+    return element.tag in _PAIRS or (element.tag, around) == (_PAIRS_OF_NODES, "node")
+
+
+def _merge_deleted_set(
+    old: Element, theirs: Element | None, yours: Element | None, around: str, winner: MergeSide
+) -> Element | None:
+    """Merge an attribute set that one side deleted and the other changed. Values that were added are kept."""
+    emptied = clone(old)
+    for part in children(emptied):
+        emptied.remove(part)
+    found = _merge(old, emptied if theirs is None else theirs, emptied if yours is None else yours, around, winner)
+    return found if found is not None and children(found) else None
 
 
 class ConflictingEdits(Exception):
