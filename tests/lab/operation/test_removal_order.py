@@ -1,7 +1,5 @@
 """Every command that removes running resources stops them in dependency order first."""
 
-import shutil
-
 import pytest
 
 from tests.lab.conftest import ClusterMaker
@@ -18,15 +16,14 @@ REMOVALS = {
     "crm_shadow --force --commit next",
     "cibadmin": "cibadmin --query >cib.xml; CIB_file=cib.xml crm configure delete --force storage server; "
     "cibadmin --replace --scope configuration --xml-file cib.xml",
-    "pcs": "pcs cluster cib old.xml; cp old.xml new.xml; CIB_file=new.xml crm configure delete --force storage server; "
-    "pcs cluster cib-push new.xml diff-against=old.xml",
+    "the patch of pcs": "cibadmin --query >old.xml; cp old.xml new.xml; "
+    "CIB_file=new.xml crm configure delete --force storage server; "
+    "crm_diff --no-version --original old.xml --new new.xml | cibadmin --patch --xml-pipe",
 }
 
 
 @pytest.mark.long(seconds=60, watches=WATCHES)
 def test_a_server_stops_before_its_storage_on_another_node(make_cluster: ClusterMaker) -> None:
-    if shutil.which("pcs") is None:
-        pytest.skip("pcs is not installed")
     site = Deployment(make_cluster().lab)
     (site.lab.directory / "action-seconds").write_text("0.5\n")
     stack = site.logged("storage", "server") + (
