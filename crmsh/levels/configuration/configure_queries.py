@@ -5,7 +5,6 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.document import Document
-from cib.tree.xml import to_line
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Diff, Names, Settings, Text
 from crmsh.shell.external_programs import draw
@@ -39,7 +38,7 @@ class OperationTimeouts(Struct, frozen=True):
 
 def show_changes(session: ShellSession, arguments: list[str]) -> None:
     """Print the pending changes as a diff."""
-    before, after = to_line(session.copy.base).encode(), session.copy.text.encode()
+    before, after = session.copy.base, session.copy.cib
     diff = "\n".join(configuration_differences(before, after, ("committed", "working copy"), context=1))
     session.report(Diff(diff), diff)
 
