@@ -20,7 +20,7 @@ from manage.drill.failover_forecast import Fate, Forecaster
 from manage.drill.forecast_inputs import Evidence
 from manage.replication.replica_sync_state import Replica
 from manage.replication.state_collection import check_replication
-from manage.simulation.settled_cib import settled
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.status.service_status import read_status_with_services
 
 
@@ -63,8 +63,9 @@ def predict(document: Document, run: Run, now: int) -> tuple[NodePlan, ...]:
 def _simulate(supposed: Document, requests: Sequence[Request], now: int) -> tuple[Document, tuple[Fate, ...]]:
     """Apply requests to `supposed`. Return the CIB once the cluster is idle, and the interrupted services."""
     operations.perform(supposed, requests, validator=None)
-    fates = Forecaster(supposed, Evidence(), now).predict_node_loss().fates
-    return Document(settled(supposed.root, now)), fates
+    plan = ClusterPlan(supposed.root, now)
+    fates = Forecaster(supposed, Evidence(), now, plan.state).predict_node_loss().fates
+    return Document(plan.final_cib), fates
 
 
 def _cleared_by_restart(document: Document, node: str) -> Iterator[Request]:

@@ -9,8 +9,8 @@ from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError
 from manage.actions.resource_roles import find_unmanaged
 from manage.cib_backend import Backend
-from manage.configuration.predicted_actions import steps_of
 from manage.configuration.working_copy import WorkingCopy
+from manage.effects.prediction import PredictedEffects
 
 
 def reject_side_effects(backend: Backend, copy: WorkingCopy, names: list[str], *, allow_moves: bool) -> None:
@@ -25,16 +25,17 @@ def reject_side_effects(backend: Backend, copy: WorkingCopy, names: list[str], *
         text = f"nothing was stopped: the effects of stopping '{unmanaged[0].resource}' cannot be predicted"
         raise ActionError(exit_codes.UNSAFE, f"{text}, because {unmanaged[0].text}")
     own = with_parts(copy.document, names)
-    before, after = (
-        [step for step in steps_of(document) if base_name(step.subject) not in own]
-        for document in (Document(copy.base), copy.document)
+    predicted = PredictedEffects(copy.base, copy.cib)
+    added, cancelled = (
+        [step for step in steps if base_name(step.subject) not in own]
+        for steps in (predicted.steps, predicted.cancelled)
     )
-    planned, still_planned = set(before), {step.subject for step in after}
-    effects = [f"would {step.text}" for step in after if step not in planned and not (allow_moves and step.brings_up)]
+    still_planned = {step.subject for step in predicted.changed.steps}
+    effects = [f"would {step.text}" for step in added if not (allow_moves and step.brings_up)]
     effects += [
         f"would no longer {step.text}"
-        for step in before
-        if step.action in ("start", "promote") and not step.blocked and step.subject not in still_planned
+        for step in cancelled
+        if step.action in ("start", "promote") and step.subject not in still_planned
     ]
     if effects:
         text = "nothing was stopped, because other resources would be affected. Name them too, or omit --safe"

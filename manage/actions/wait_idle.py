@@ -12,7 +12,8 @@ from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend
-from manage.configuration.predicted_actions import certain_steps_of, steps_of
+from manage.configuration.predicted_actions import certain_steps_of
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.status.model import FailureView
 from manage.status.operation_text import failure_line
 from manage.status.reader import read_status
@@ -79,7 +80,7 @@ def wait_until_idle(
 
 def plans_of(data: Document | bytes) -> list[str]:
     """Return the actions that the scheduler still plans, such as `stop vip on n1`."""
-    return [step.text for step in steps_of(data)]
+    return [step.text for step in ClusterPlan(Document.of(data).root).next_steps]
 
 
 def _failures(backend: Backend) -> list[FailureView]:

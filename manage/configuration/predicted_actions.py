@@ -6,63 +6,40 @@ import time
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
-from cib.tree.xml import clone
 from cib.values.attribute_names import base_name
-from manage.simulation.cleared_failures import clear_failures, failures_to_clear
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.simulation.inactive_resources import InactiveReason, explain_inactive
 from manage.simulation.json_output import PlannedOperation, Prediction, prediction
 from manage.simulation.placement_explanation import ExplainedPlacement, explain_placement
 from manage.simulation.text_output import TextWriter
-from manage.simulation.transition_steps import PlannedStep, format_step, planned_steps
+from manage.simulation.transition_steps import PlannedStep, format_step
 from manage.simulation.transition_summary import TransitionSummary, summarize
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
-from pengine.unpack import unpack
+from pengine.unpack import unpack_once
 
 
 def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
     """Return one line per planned step, such as `will move db from n1 to n2`, followed by the scheduler's notes."""
-    outcomes = _outcomes_of(data)
-    return [*map(format_step, _steps(outcomes)), *(f"note: {note}" for note in outcomes[-1].notes if notes)]
+    plan = _plan(data)
+    return [*map(format_step, plan.steps), *(f"note: {note}" for note in plan.next_decisions[-1].notes if notes)]
 
 
 def steps_of(data: Document | bytes) -> list[PlannedStep]:
     """Return the resource changes, such as starts and moves, that the scheduler plans for the CIB in `data`."""
-    return _steps(_outcomes_of(data))
+    return _plan(data).next_steps
 
 
 def certain_steps_of(data: Document | bytes) -> list[str]:
-    """Describe the planned steps. A resource that awaits a probe may be running, so only its probe is certain."""
-    outcomes = _outcomes_of(data)
-    actions = (action for synapse in outcomes[0].graph.synapses for action in synapse.actions)
-    unknown = {
-        base_name(each.resource.id) for each in actions if each.resource and each.task_key.endswith("_monitor_0")
-    }
-    texts = (
-        f"probe {name}" if (name := base_name(each.subject)) in unknown else each.text for each in _steps(outcomes)
-    )
+    """Describe the next steps. A resource that awaits a probe may be running, so only its probe is certain."""
+    plan = _plan(data)
+    unknown = next(plan.decisions()).probed
+    texts = (f"probe {name}" if (name := base_name(each.subject)) in unknown else each.text for each in plan.next_steps)
     return list(dict.fromkeys(texts))
 
 
-def _outcomes_of(data: Document | bytes) -> list[Outcome]:
-    """Return the next transition. If it clears failures, also return the transition that this makes possible."""
-    first = _outcome_of(document := Document.of(data, "the configuration"))
-    if (failures := failures_to_clear(first.graph)) and clear_failures(root := clone(document.root), failures):
-        return [first, _outcome_of(Document(root))]
-    return [first]
-
-
-def _steps(outcomes: list[Outcome]) -> list[PlannedStep]:
-    actions = (action for synapse in outcomes[0].graph.synapses for action in synapse.actions)
-    leaving = [action.node_name or "?" for action in actions if action.task == "do_shutdown"]
-    shutdowns = [PlannedStep("shut down", node, f"shut down {node}", "") for node in leaving]
-    steps = planned_steps(summarize(outcomes[0].cluster))
-    # The second transition was computed without the results of the first, so it repeats that transition's work.
-    planned = {step.subject for step in steps if not step.blocked}
-    steps += [
-        step for each in outcomes[1:] for step in planned_steps(summarize(each.cluster)) if step.subject not in planned
-    ]
-    return list(dict.fromkeys([*shutdowns, *steps]))
+def _plan(data: Document | bytes) -> ClusterPlan:
+    return ClusterPlan(Document.of(data, "the configuration").root)
 
 
 def summary_of(data: Document | bytes) -> TransitionSummary:
@@ -103,8 +80,10 @@ def prediction_of(
     data: Document | bytes, *, operations: bool = False, scores: bool = False, utilization: bool = False
 ) -> Prediction:
     """Return the planned actions and the selected details as a JSON document."""
-    outcome, *later = _outcomes_of(data)
-    found = prediction(outcome.cluster, _steps([outcome, *later]), scores=scores, utilization=utilization)
+    document = Document.of(data, "the configuration")
+    outcome = _outcome_of(document)
+    plan = ClusterPlan(document.root, outcome.cluster.now, state=lambda: outcome.cluster.state, outcome=lambda: outcome)
+    found = prediction(outcome.cluster, plan.steps, scores=scores, utilization=utilization)
     if operations:
         found.operations = _operations(outcome)
     return found
@@ -129,5 +108,5 @@ def inactive_reasons_of(data: Document | bytes, resources: list[str]) -> dict[st
 
 def _outcome_of(data: Document | bytes, *, complete: bool = False) -> Outcome:
     document = Document.of(data, "the configuration")
-    state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
+    state = unpack_once(document.root, process_zone(), as_run=is_of_pacekeeper(document.root))
     return schedule(state, int(time.time()), complete=complete)

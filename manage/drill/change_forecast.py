@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from msgspec import Struct
 
-from cib.document import Document
 from cib.tree.xml import Element
 from manage.drill.failover_forecast import Forecaster
+from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.forecast_regressions import answer_of, describe_regression
 from manage.effects.prediction import PredictedEffects
+from manage.simulation.cluster_plan import ClusterPlan
 
 
 class NewRisk(Struct, frozen=True):
@@ -22,19 +25,29 @@ class NewRisk(Struct, frozen=True):
 
 def risks_added_by(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
     """Return the node failures that would leave a service down with a change, but not without it. Raises Failure."""
-    return new_risks(effects.before, effects.after, evidence, effects.at)
+    return simulate_new_risks(effects, evidence) if can_affect_failover(effects) else []
 
 
 def new_risks(before: Element, after: Element, evidence: Evidence, now: int) -> list[NewRisk]:
-    """Return the node failures that would leave a service down with the CIB `after`, but not with the CIB `before`.
+    """Return the new risks of the CIB `after`."""
+    return risks_added_by(PredictedEffects(ClusterPlan(before, now), after, with_status=True), evidence)
 
-    Pass CIBs that have no pending actions, as returned by `settled`. Raises Failure.
-    """
-    old, new = (Forecaster(Document(each), evidence, now) for each in (before, after))
+
+def simulate_new_risks(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
+    """Like `risks_added_by`, but always simulate the loss of every node."""
+
+    @cache
+    def forecaster(plan: ClusterPlan) -> Forecaster:
+        return Forecaster(plan.document, evidence, plan.at, plan.final_state)
+
+    new = forecaster(effects.changed)
     found = []
     for node in new.nodes:
         loss = new.predict_node_loss(node)
-        earlier = answer_of(old.predict_node_loss(node)) if loss.down and node in old.nodes else None
+        if not loss.down:
+            continue
+        old = forecaster(effects.unchanged)
+        earlier = answer_of(old.predict_node_loss(node)) if node in old.nodes else None
         known = frozenset(earlier.down if earlier is not None else ())
         if services := [each for each in loss.down if each not in known]:
             found.append(NewRisk(node, services, f"the loss of {node} {describe_regression(loss, earlier)}"))

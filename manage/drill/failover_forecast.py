@@ -38,12 +38,13 @@ from manage.replication.replica_sync_state import Sync, judge_replicas
 from manage.simulation.placement_explanation import describe_causes, remedies_for
 from manage.status.failover_readiness import start_risks
 from manage.status.health_finding import RISK, WELL, WRONG
+from pengine.document.cluster_state import ClusterState
 from pengine.explain.availability_types import ServicePart
 from pengine.explain.explanation_types import PartView, Reason
 from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
-from pengine.unpack import unpack
+from pengine.unpack import unpack_once
 from stonith.timeline import Layout, race_winner
 from stonith.unfenceable_nodes import nodes_without_fencing
 
@@ -147,12 +148,15 @@ class Forecast(Struct, frozen=True):
 class Forecaster:
     """Predicts the effects of failures for one CIB."""
 
-    def __init__(self, document: Document, evidence: Evidence, now: int) -> None:
-        """Prepare the simulation. Raises Failure if the scheduler cannot process the CIB."""
+    def __init__(self, document: Document, evidence: Evidence, now: int, state: ClusterState | None = None) -> None:
+        """Prepare the simulation. Raises Failure if the scheduler cannot process the CIB.
+
+        If `state` is given, it is the scheduler's input, and the document is not unpacked.
+        """
         self._document, self._evidence, self._now = document, evidence, now
         options = cluster_options(document)
         with cib_errors_as(Failure), paused_gc():
-            state = unpack(document, process_zone(), as_run=is_of_pacekeeper(document.root))
+            state = state or unpack_once(document.root, process_zone(), as_run=is_of_pacekeeper(document.root))
             self.rehearsal = FailoverSimulation(state, now, options.node_action_limit)
         self._cluster = cluster = self.rehearsal.cluster
         self._primitives = {each.base_id: each for each in cluster.by_id.values() if not each.children}

@@ -1,12 +1,12 @@
 """Simulates node failures by running the scheduler repeatedly until no actions remain.
 
 Each scenario starts from the cached result for the current state (`pengine.incremental_scheduler`), so only the
-affected resources are scheduled again. Every prediction of a node loss uses this module. To obtain a CIB in which all
-pending actions have succeeded, use `manage.simulation.settled_cib`, which schedules every resource and rewrites XML.
+affected resources are scheduled again. Every prediction of a node loss uses this module.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Collection, Iterator, Sequence
 from heapq import heappop, heappush
 
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import PROMOTION_SCORE, base_name
 from crmd.recorded.transition_actions import jobs_max
-from manage.simulation.settled_cib import ROUNDS_MAX
+from manage.simulation.transition_loop import transitions, with_changes
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.document.cluster_state import ClusterState, NodeStatus, ResourceHistory
 from pengine.document.constraints import LocationDefinition
@@ -23,9 +23,9 @@ from pengine.explain.availability_types import Service, ServicePart
 from pengine.explain.service_availability import services
 from pengine.graph import RSC_OP, Action, Graph, Synapse
 from pengine.incremental_scheduler import IncrementalScheduler
-from pengine.scheduler import schedule
+from pengine.scheduler import Outcome, schedule
 from pengine.simulation.events import Change, HistoryWritten, NodeDown
-from pengine.simulation.graph_execution import DOWN, result_entries, simulate
+from pengine.simulation.graph_execution import result_entries, simulate
 from pengine.status.cluster import read_cluster
 from pengine.working_set.cluster_model import Cluster
 
@@ -134,22 +134,31 @@ class FailoverSimulation:
 
         ending = SimulationResult(self.places.without(gone), [], [], gone, quorate, [])
         clock = 0
-        for number in range(ROUNDS_MAX):
-            outcome = engine.decide(state, self._now)
-            ending.decisions.append(outcome.cluster)
+        constraints = state.constraints
+
+        def decide(current: ClusterState) -> Outcome:
+            nonlocal constraints
+            if dead and len(ending.decisions) == 1:
+                constraints = (*constraints, *self._connection_bans(dead))
+            return engine.decide(
+                self._without_moved_scores(replace(current, constraints=constraints), ending), self._now
+            )
+
+        def execute(outcome: Outcome) -> list[Change]:
+            nonlocal clock
             timed = list(_timed(outcome.graph, duration, clock, is_in_vain, self._jobs_max))
             for synapse, began, ended in timed:
                 _record_action(ending, synapse.actions[0], began, ended)
                 clock = max(clock, ended)
             doable = replace(outcome.graph, synapses=tuple(synapse for synapse, _, _ in timed))
             changes = simulate(outcome.cluster, doable).changes
-            if dead and not number:
-                state = self._unconnectable(state, dead)
+            if dead and not ending.decisions:
                 # Without fencing, the DC relies on the expiry of the remote nodes' leases.
                 changes += (NodeDown("", name) for name in gone if name not in unfenceable)
-            elif not changes:
-                break
-            state = self._without_moved_scores(_changed(state, changes), ending)
+            ending.decisions.append(outcome.cluster)
+            return changes
+
+        deque(transitions(state, decide, execute), maxlen=0)
         return ending
 
     def _without_moved_scores(self, state: ClusterState, ending: SimulationResult) -> ClusterState:
@@ -177,19 +186,18 @@ class FailoverSimulation:
                 found.add(node.name)
         return frozenset(found) if len(found) == len(set(lost)) else self._with_guests(found)
 
-    def _unconnectable(self, state: ClusterState, connections: list[str]) -> ClusterState:
-        """Return the simulated cluster state with the given remote node connections banned from every member.
+    def _connection_bans(self, connections: list[str]) -> Iterator[LocationDefinition]:
+        """Return constraints that ban the given remote node connections from every member.
 
         The bans model an unreachable remote node. Simulating each member's failed connection attempt instead would take
         one scheduler run per member.
         """
-        bans = (
+        return (
             LocationDefinition(f"lost-{name}-{node.name}", name, None, node.name, "-INFINITY", None, None, None, ())
             for name in connections
             for node in self.cluster.nodes
             if not node.is_remote_kind
         )
-        return replace(state, constraints=(*state.constraints, *bans))
 
     def _after_loss(self, lost: Collection[str], *, quorate: bool) -> ClusterState:
         """Return the state that the DC would record after the failure: members offline, and remote
@@ -218,7 +226,7 @@ class FailoverSimulation:
             for each in state.node_status
         )
         attributes = state.attributes if quorate else state.attributes | {"have-quorum": "0", "no-quorum-panic": "1"}
-        return _changed(replace(state, source=None, node_status=status, attributes=attributes), failures)
+        return with_changes(replace(state, source=None, node_status=status, attributes=attributes), failures)
 
 
 def merge_partitions(endings: Sequence[SimulationResult]) -> SimulationResult:
@@ -315,31 +323,3 @@ def _record_action(ending: SimulationResult, action: Action, began: int, ended: 
         operation = SimulatedOperation(action.task, base_name(action.resource.id), action.node_name or "", began, ended)
         ending.operations.append(operation)
         ending.places.apply(operation)
-
-
-def _changed(state: ClusterState, changes: list[Change]) -> ClusterState:
-    """Return a copy of the simulated cluster state with `changes` applied.
-
-    Unchanged objects are shared with the original, because the scheduler uses object identity to detect changes.
-    """
-    down = {change.node_name for change in changes if isinstance(change, NodeDown)}
-    written: dict[str, dict[str, ResourceHistory]] = {}
-    for change in changes:
-        if isinstance(change, NodeDown):
-            written.pop(change.node_name, None)
-        elif isinstance(change, HistoryWritten):
-            written.setdefault(change.node_name, {})[change.history.id] = change.history
-
-    def changed(status: NodeStatus) -> NodeStatus:
-        if status.name in down:
-            # Keep the probes that found nothing. They are harmless on an offline node, and removing them would make the
-            # scheduler process every resource again.
-            harmless = tuple(each for each in status.resources if each.not_running)
-            status = replace(status, attributes=status.attributes | DOWN, resources=harmless)
-        new = written.get(status.name or "")
-        if not new:
-            return status
-        kept = [new.pop(each.id, each) for each in status.resources]
-        return replace(status, resources=(*kept, *new.values()))
-
-    return replace(state, node_status=tuple(map(changed, state.node_status)))

@@ -10,7 +10,7 @@ from cib.document import Document
 from cib.tree.xml import Element
 from cib.values.attribute_names import base_name
 from manage.effects.goals import Goal
-from manage.effects.service_states import DownResource, ServiceStates
+from manage.effects.service_states import DownResource, ServiceStates, SimulatedStates
 from manage.effects.service_steps import AffectedService, group_by_service
 from manage.effects.verdict import Verdict, judge
 from manage.simulation.cluster_plan import ClusterPlan
@@ -53,11 +53,11 @@ class PredictedEffects:
 
     @cached_property
     def states_before(self) -> ServiceStates:
-        return ServiceStates(Document(self.before), self.at)
+        return SimulatedStates(self.unchanged)
 
     @cached_property
     def states_after(self) -> ServiceStates:
-        return ServiceStates(Document(self.after), self.at)
+        return SimulatedStates(self.changed)
 
     @cached_property
     def _planned(self) -> list[PlannedStep]:

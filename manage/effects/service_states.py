@@ -12,12 +12,17 @@ from cib.document import Document
 from cib.typed_views.claims import claims
 from cib.values.attribute_names import base_name
 from manage.effects.outage_causes import OutageCauses
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.simulation.inactive_resources import explain_inactive
 from manage.status.model import ClusterStatus, ResourceView
+from manage.status.reader import StatusReader
 from manage.status.service_status import read_status_with_services
 from pengine.explain.explanation_types import FAILURE_KINDS
+from pengine.explain.service_availability import services
+from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
-from pengine.scheduler import schedule
+from pengine.scheduler import Outcome, schedule
+from pengine.status.cluster import for_display, read_cluster
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster
 
@@ -91,8 +96,8 @@ class ServiceStates:
     def service_parts(self, name: str) -> list[str]:
         """Like `parts_of`, but for the whole services to which a resource belongs."""
         own = self.parts_of(name)
-        services = ([part.name for part in each.parts] for each in self.status.services)
-        return list(dict.fromkeys((*own, *(part for parts in services if set(parts) & set(own) for part in parts))))
+        groups = ([part.name for part in each.parts] for each in self.status.services)
+        return list(dict.fromkeys((*own, *(part for parts in groups if set(parts) & set(own) for part in parts))))
 
     def agents_of(self, part: str) -> set[str]:
         return {each.agent for each in self._primitives.get(part, ())}
@@ -218,3 +223,31 @@ class ServiceStates:
 
     def _hosts(self, nodes: Iterable[str]) -> list[str]:
         return list(dict.fromkeys(map(self.host_of, nodes)))
+
+
+class SimulatedStates(ServiceStates):
+    """The states at the end of a plan. They are read from the simulation, which needs no copy of the CIB."""
+
+    def __init__(self, plan: ClusterPlan) -> None:
+        super().__init__(plan.document, plan.at)
+        self._plan = plan
+
+    @cached_property
+    def status(self) -> ClusterStatus:
+        """The status without operation histories and bans."""
+        state = self._plan.final_state
+        with paused_gc():
+            cluster = read_cluster(state, self.at, sanitized=self._plan.sanitized)
+            found = services(cluster, lambda: (self._outcome.cluster, self._outcome.graph), dated=False)
+            status = StatusReader(self._document.root, for_display(cluster), self.at, ()).read()
+        status.services = found
+        return status
+
+    @cached_property
+    def scheduled(self) -> Cluster:
+        return self._outcome.cluster
+
+    @cached_property
+    def _outcome(self) -> Outcome:
+        with paused_gc():
+            return schedule(self._plan.final_state, self.at, sanitized=self._plan.sanitized, complete=True)

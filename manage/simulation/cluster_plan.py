@@ -9,11 +9,12 @@ from functools import cached_property
 from msgspec import Struct
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
-from cib.tree.xml import Element, clone, without_status
+from cib.document import Document
+from cib.tree.xml import Element, clone, shell_of, without_status
 from cib.values.attribute_names import base_name
-from manage.simulation.cleared_failures import ClearedFailure, clear_failures
+from manage.simulation.cleared_failures import clear_failures
 from manage.simulation.status_updates import drop_restart_digests, write_changes
-from manage.simulation.transition_loop import Transition, transitions
+from manage.simulation.transition_loop import Transition, all_succeed, transitions
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import summarize
 from pengine.document.cluster_state import ClusterState
@@ -24,16 +25,13 @@ from pengine.simulation.events import Change
 from pengine.unpack import unpack_once
 
 
-class PlannedTransition(Struct, frozen=True):
-    """What a plan keeps of a transition. The scheduler's working data would take too much memory."""
+class Decision(Struct, frozen=True):
+    """What a plan keeps of a scheduler run. The scheduler's working data would take too much memory."""
 
     steps: list[PlannedStep]
     probed: frozenset[str]
     """The resources whose state the transition has yet to determine."""
     notes: list[str]
-    changes: list[Change]
-    cleared: list[ClearedFailure]
-    state: ClusterState
 
 
 class ClusterPlan:
@@ -61,7 +59,8 @@ class ClusterPlan:
         """The plan whose status replaces the status of `cib`."""
         self._is_after_idle = False
         """Whether that is the final status of `_earlier`."""
-        self._done: list[PlannedTransition] = []
+        self._decisions: list[Decision] = []
+        self._transitions: list[Transition] = []
         self._pending: Iterator[Transition] | None = None
 
     def with_configuration(self, cib: Element, *, once_idle: bool = False) -> ClusterPlan:
@@ -81,47 +80,76 @@ class ClusterPlan:
         with paused_gc():
             return unpack_once(self.cib, process_zone(), as_run=is_of_pacekeeper(self.cib), status_of=status_of)
 
-    def transitions(self) -> Iterator[PlannedTransition]:
-        """Yield the transitions in order. The scheduler runs only for those that the caller reads."""
+    def decisions(self) -> Iterator[Decision]:
+        """Yield the result of each scheduler run in order. The scheduler runs only when the next result is read."""
         number = 0
-        while number < len(self._done) or self._compute_next():
-            yield self._done[number]
+        while number < len(self._decisions) or self._advance():
+            yield self._decisions[number]
             number += 1
 
-    def _compute_next(self) -> bool:
+    def _advance(self) -> bool:
+        """Simulate the next transition, and return whether there was one."""
+        pending, self._pending = self._pending, None
+        if pending is None:  # An exception also ends the generator, so start again.
+            self._decisions, self._transitions = [], []
+            pending = transitions(self.state, self._decide, self._execute)
         with paused_gc():
-            self._pending = self._pending or transitions(self.state, self._decide)
-            if (found := next(self._pending, None)) is not None:
-                self._done.append(_planned(found))
+            found = next(pending, None)
+        self._pending = pending
+        if found is not None:
+            self._transitions.append(found)
         return found is not None
 
     def _decide(self, state: ClusterState) -> Outcome:
-        if self._given_outcome is not None and not self._done:
+        if self._given_outcome is not None and not self._decisions:
             return self._given_outcome()
         return schedule(state, self.at, sanitized=self.sanitized)
+
+    def _execute(self, outcome: Outcome) -> list[Change]:
+        self._decisions.append(_decision_of(outcome))
+        return all_succeed(outcome)
+
+    @property
+    def _all_transitions(self) -> list[Transition]:
+        while self._advance():
+            pass
+        return self._transitions
 
     @cached_property
     def steps(self) -> list[PlannedStep]:
         """The steps of all transitions."""
-        return _combined(list(self.transitions()))
+        return _combined(list(self.decisions()))
 
     @cached_property
     def next_steps(self) -> list[PlannedStep]:
-        """The steps of the first transition, which take one scheduler run.
+        """The steps of `next_decisions`."""
+        return _combined(self.next_decisions)
 
-        If that transition clears failures, the steps that this makes possible are included.
-        """
+    @property
+    def next_decisions(self) -> list[Decision]:
+        """The first scheduler run. If it clears failures, the run that this makes possible is included."""
         found = []
-        for transition in self.transitions():
-            found.append(transition)
-            if not transition.cleared:
+        for number, decision in enumerate(self.decisions()):
+            found.append(decision)
+            if not self._transitions[number].cleared:
                 break
-        return _combined(found)
+        return found
 
-    @cached_property
+    @property
     def final_state(self) -> ClusterState:
         """The scheduler's input once the cluster is idle."""
-        return list(self.transitions())[-1].state
+        return self._all_transitions[-1].state
+
+    @cached_property
+    def document(self) -> Document:
+        """The CIB for reading anything but the node states, which `state` and `final_state` provide."""
+        if self._earlier is None:
+            return Document(self.cib)
+        root = without_status(self.cib)
+        for status in self._earlier.document.root.iterchildren("status"):
+            root.append(shell := shell_of(status))
+            shell.extend(clone(each) for each in status.iterchildren("*") if each.tag != "node_state")
+        return Document(root)
 
     @cached_property
     def final_cib(self) -> Element:
@@ -138,25 +166,24 @@ class ClusterPlan:
             root.attrib.update(self.cib.attrib)
             for old, new in zip(root.findall("configuration"), without_status(self.cib), strict=False):
                 root.replace(old, new)
-        for transition in self.transitions() if once_idle else ():
+        for transition in self._all_transitions if once_idle else ():
             write_changes(root, transition.changes)
             drop_restart_digests(root, transition.changes)
             clear_failures(root, transition.cleared)
         return root
 
 
-def _planned(transition: Transition) -> PlannedTransition:
-    outcome = transition.outcome
+def _decision_of(outcome: Outcome) -> Decision:
     actions = [action for synapse in outcome.graph.synapses for action in synapse.actions]
     leaving = (action.node_name or "?" for action in actions if action.task == "do_shutdown")
     steps = [PlannedStep("shut down", node, f"shut down {node}", "") for node in leaving]
     steps += planned_steps(summarize(outcome.cluster))
     probes = (each for each in actions if each.task_key.endswith("_monitor_0"))
     probed = frozenset(base_name(each.resource.id) for each in probes if each.resource)
-    return PlannedTransition(steps, probed, outcome.notes, transition.changes, transition.cleared, transition.state)
+    return Decision(steps, probed, outcome.notes)
 
 
-def _combined(found: list[PlannedTransition]) -> list[PlannedStep]:
+def _combined(found: list[Decision]) -> list[PlannedStep]:
     """Return the steps of successive transitions.
 
     A blocked step is omitted if another transition acts on the resource: either the step was only delayed, or it is
@@ -164,7 +191,7 @@ def _combined(found: list[PlannedTransition]) -> list[PlannedStep]:
     """
     steps = []
     acting = [{step.subject for step in each.steps if not step.blocked} for each in found]
-    for number, transition in enumerate(found):
+    for number, decision in enumerate(found):
         elsewhere = set[str]().union(*acting[:number], *acting[number + 1 :])
-        steps += [step for step in transition.steps if not (step.blocked and step.subject in elsewhere)]
+        steps += [step for step in decision.steps if not (step.blocked and step.subject in elsewhere)]
     return list(dict.fromkeys(steps))

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.tree.xml import Element, children, clone, to_line
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.simulation.event_injection import inject
 from manage.simulation.injected_events import FAILING, Injections, NodeModified, ResultInjected
 from manage.simulation.input_cib import read_document
-from manage.simulation.settled_cib import transitions
 from manage.simulation.status_updates import write_changes
 from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import summarize
@@ -67,10 +67,11 @@ class StatusCopy:
             lost.quorum = "false"
         self._inject(cluster, lost, f"node {node} unclean")
 
-    def run_until_idle(self) -> Iterator[list[PlannedStep]]:
-        """Simulate transitions on this copy until no actions remain, and yield the steps of each."""
-        for cluster in transitions(self._root, int(time.time()), sanitized=True):
-            yield planned_steps(summarize(cluster))
+    def run_until_idle(self) -> list[list[PlannedStep]]:
+        """Simulate transitions on this copy until no actions remain, and return the steps of each."""
+        plan = ClusterPlan(self._root, sanitized=True)
+        self._root = plan.final_cib
+        return [each.steps for each in plan.decisions()]
 
     def run_transition(self) -> list[PlannedStep]:
         """Simulate the next transition on this copy, and return its steps."""

@@ -19,9 +19,8 @@ ROUNDS_MAX = 10
 
 
 class Transition(Struct, frozen=True):
-    """One scheduler run and the results of its actions."""
+    """The results of one scheduler run's actions."""
 
-    outcome: Outcome
     changes: list[Change]
     cleared: list[ClearedFailure]
     state: ClusterState
@@ -34,23 +33,25 @@ def all_succeed(outcome: Outcome) -> list[Change]:
 
 
 def transitions(
-    state: ClusterState,
-    decide: Callable[[ClusterState], Outcome],
-    execute: Callable[[Outcome], list[Change]] = all_succeed,
+    state: ClusterState, decide: Callable[[ClusterState], Outcome], execute: Callable[[Outcome], list[Change]]
 ) -> Iterator[Transition]:
     """Yield the transitions that follow `state`, up to the first that changes nothing. `state` is not modified.
 
     `decide` runs the scheduler, and `execute` returns the results of the planned actions.
     """
     for _ in range(ROUNDS_MAX):
-        outcome = decide(state)
-        changes, failures = execute(outcome), failures_to_clear(outcome.graph)
-        changed = with_changes(state, changes)
-        after = without_failures(changed, failures)
-        yield Transition(outcome, changes, failures if after is not changed else [], after)
-        if after is state:
+        yield (transition := _next_transition(state, decide(state), execute))
+        if transition.state is state:
             return
-        state = after
+        state = transition.state
+
+
+def _next_transition(state: ClusterState, outcome: Outcome, execute: Callable[[Outcome], list[Change]]) -> Transition:
+    changes = execute(outcome)
+    failures = failures_to_clear(outcome.graph)
+    changed = with_changes(state, changes)
+    after = without_failures(changed, failures)
+    return Transition(changes, [] if after is changed else failures, after)
 
 
 def with_changes(state: ClusterState, changes: Sequence[Change]) -> ClusterState:
@@ -65,7 +66,7 @@ def with_changes(state: ClusterState, changes: Sequence[Change]) -> ClusterState
     statuses = {each.name for each in state.node_status}
     added = []
     for change in changes:
-        if change.node_name not in statuses:
+        if change.node_id and change.node_name not in statuses:
             statuses.add(change.node_name)
             attributes = {"id": change.node_id, "uname": change.node_name}
             added.append(NodeStatus(change.node_id, change.node_name, attributes, EMPTY_BLOCK, EMPTY_BLOCK, ()))

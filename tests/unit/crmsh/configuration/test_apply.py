@@ -8,7 +8,7 @@ import pytest
 
 from cib.tree.xml import parse_xml, to_text
 from manage.cib_backend import FileBackend
-from manage.simulation.settled_cib import settled
+from manage.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.shell import Ran, run
 
 pytestmark = pytest.mark.slow
@@ -75,7 +75,7 @@ class Site:
         return self.crm(f"configure show {terms}").out
 
     def start(self) -> None:
-        self.cib.write_text(to_text(settled(parse_xml(self.cib.read_text()), int(time.time()))))
+        self.cib.write_text(to_text(ClusterPlan(parse_xml(self.cib.read_text()), int(time.time())).final_cib))
 
 
 @pytest.fixture

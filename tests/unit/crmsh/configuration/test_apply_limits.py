@@ -3,7 +3,7 @@
 import pytest
 
 from cib.tree.xml import parse_xml, to_text
-from manage.simulation.settled_cib import settled
+from manage.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.configuration.test_apply import SITE, Site
 from tests.unit.crmsh.shell import run
 
@@ -15,7 +15,7 @@ RESTARTING = SITE.replace("fake=1", "fake=2")
 def running(tmp_path):
     site = Site(tmp_path)
     site.changes(SITE)
-    site.cib.write_text(to_text(settled(parse_xml(site.cib.read_bytes()), 1_700_000_000)))
+    site.cib.write_text(to_text(ClusterPlan(parse_xml(site.cib.read_bytes()), 1_700_000_000).final_cib))
     return site
 
 
