@@ -25,13 +25,17 @@ class UnbalancedQuote(ValueError):
 
 
 _PROTECTING, _PLAIN_WORD = re.compile(r"""['"\\]"""), re.compile(r"\S+")
+_XML_STATEMENT = re.compile(r"\s*(xml)\s+(<.*)", re.IGNORECASE | re.DOTALL)
 
 
 def split_words(line: str, partial: bool = False) -> list[Word]:
     """Split a line into words. With `partial`, accept an unclosed quote in a line that is still being typed.
 
-    Within double quotes, a backslash escapes only a double quote or another backslash. Raises UnbalancedQuote.
+    Within double quotes, a backslash escapes only a double quote or another backslash. The XML of an `xml`
+    statement is one word, because it has its own rules for quotes. Raises UnbalancedQuote.
     """
+    if statement := _XML_STATEMENT.match(line.rstrip()):
+        return [Word(statement[number], *statement.span(number)) for number in (1, 2)]
     if _PROTECTING.search(line) is None:
         return [Word(found[0], *found.span()) for found in _PLAIN_WORD.finditer(line)]
     words: list[Word] = []

@@ -26,6 +26,8 @@ def check_values(element: Element) -> None:
             )
         if (score := each.get("score")) and not is_score_word(score):
             raise NotExpressible(f"{tag_of(each)}@score")
+        if each.tag in ("alert", "recipient") and each.get("path", each.get("value")) in ("{", "}"):
+            raise NotExpressible("crm syntax reads a lone brace as punctuation")
         for name, value in each.items():
             if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
                 raise NotExpressible(f"{tag_of(each)}@{name}")
