@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, restart_digest, secure_digest
 from cib.values.scalars import readable_interval
+from ipc.access.secret_masking import MASK
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.document.nvset_evaluation import merge_missing
 from pengine.status.resource_state import current_node
@@ -141,11 +142,16 @@ def _calculate(
 def only_secrets_changed(cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node) -> bool:
     """Return whether the configured parameters differ from those of a recorded operation only in secret values.
 
-    This is expected in a sanitised CIB, whose secrets have been masked.
+    This is expected in a sanitised CIB, whose secrets have been masked. A partly masked value, such as a URL, is part
+    of every digest, so no change can be detected in an operation that has one.
     """
-    if entry.secure_digest is None or not cluster.sanitized:
+    if not cluster.sanitized:
         return False
     values, _ = current_parameters(cluster, resource, entry.task, entry.interval_ms, node)
+    if any(MASK in value and value.strip("*") for value in values.values()):
+        return True
+    if entry.secure_digest is None:
+        return False
     secrets = entry.secure_parameters.split() if entry.secure_parameters is not None else ()
     feature_set = entry.feature_set or cluster.state.attributes.get("crm_feature_set") or FEATURE_SET
     digest = secure_digest(
