@@ -14,6 +14,7 @@ import msgspec
 
 from cib.access.acl_restricted_edits import edit_filtered_copy
 from cib.access.acls import Access, Subject, access_for
+from cib.access.new_masks import masks_added_since
 from cib.access.validation_error_filter import filter_error
 from cib.access.write_permission_checks import check_changes
 from cib.document import Document
@@ -96,17 +97,21 @@ def perform(
     To combine several clients' writes into one patch, call `perform` for each and then `seal`.
     """
     mark = document.mark()
+    source = document.version
     results: list[bytes] = []
     try:
         access = access_for(document, subject) if subject is not None else None
         for request in requests:
             done, access = _perform_one(document, request, origin, validator, keep_status, access)
             results.append(done)
+        if document.version.configuration != source.configuration:
+            # One request may remove an object with an old mask, and the next one may add it elsewhere.
+            refuse_errors(masks_added_since(document, mark))
     except CibError as error:
         document.undo_to(mark)
         if isinstance(error, SchemaError) and subject is not None:
             error = filter_error(subject, document, requests, error)
-        if len(requests) > 1:
+        if len(requests) > 1 and len(results) < len(requests):
             which = f"request {len(results) + 1} of {len(requests)} ({requests[len(results)].op})"
             error.details = (f"{which} was rejected, so none of the requests was applied", *error.details)
         raise error

@@ -7,11 +7,23 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import takewhile
 from typing import NamedTuple
 
-from cib.tree.xml import Element, clone, is_comment, parent_of, tag_of
+from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, tag_of, text_of_comment, to_line
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, START_RETRIES, base_name
-from ipc.access.secret_masking import MASK, PATTERNS, SUSPECT_PATTERNS, is_masked, is_secret, masked_text, masked_url
+from ipc.access.secret_files import MARK
+from ipc.access.secret_masking import (
+    MASK,
+    PATTERNS,
+    SUSPECT_PATTERNS,
+    embedded_secrets,
+    is_masked,
+    is_secret,
+    masked_text,
+    masked_url,
+    shown,
+)
 
 _REMOTE_SETTING = re.compile(r"(?:pass|secret|token)\w{0,16}=|user\w{0,4}=[^,%]{1,128}%", re.IGNORECASE)
 _VALUES = ("value", "target-value")
@@ -21,6 +33,8 @@ _AGENT_OUTPUT = ("exit-reason", "error-output")
 _PROSE = ("", "description", *_AGENT_OUTPUT)
 """Only prose is searched for `password: x`. Elsewhere, a colon belongs to a name such as `secrets:0`."""
 _MAY_EMBED = re.compile(r"[= ]|://")
+_MASK = re.compile(rf"(?<!\*){re.escape(MASK)}(?!\*)")
+_NESTED_OBJECTS = ("primitive", "group", "clone", "master", "bundle")
 
 
 class Place(NamedTuple):
@@ -31,7 +45,7 @@ class Place(NamedTuple):
 
     @property
     def value(self) -> str:
-        return self.element.get(self.attribute, "") if self.attribute else self.element.text or ""
+        return self.element.get(self.attribute, "") if self.attribute else text_of_comment(self.element)
 
     @property
     def name(self) -> str:
@@ -42,8 +56,16 @@ class Place(NamedTuple):
 
     @property
     def is_prose(self) -> bool:
-        """Whether only people read the text, so that a mask in it breaks nothing and may be intended."""
+        """Whether only people read the text."""
         return self.attribute in _PROSE
+
+    @property
+    def owner(self) -> Element:
+        """The configuration object that contains this place, or else its section."""
+        around = [each for each in (self.element, *self.element.iterancestors()) if not is_comment(each)]
+        inner = list(takewhile(lambda each: each.tag != "configuration", around)) or around[:1]
+        outermost = inner[-1] if inner[-1].tag == "fencing-topology" else inner[-2:][0]
+        return next((each for each in inner if each.tag in _NESTED_OBJECTS), outermost)
 
     @property
     def key(self) -> str:
@@ -56,7 +78,7 @@ class Place(NamedTuple):
         if self.attribute:
             self.element.set(self.attribute, value)
         else:
-            self.element.text = value
+            self.element.text = make_comment(value).text
 
 
 def find_secrets(top: Element, patterns: tuple[str, ...] = PATTERNS, *, for_remote: bool = False) -> dict[Place, str]:
@@ -85,11 +107,19 @@ def without_secrets(top: Element, patterns: tuple[str, ...] = PATTERNS, *, for_r
 
 def find_masks(top: Element) -> list[Place]:
     """Return the places in a subtree whose secret has been replaced by the mask."""
-    return [
-        place
-        for place, value in _texts(top)
-        if MASK in value and (value == MASK or _masked(place, value, PATTERNS, for_remote=False) is not None)
-    ]
+    if MASK not in to_line(top):
+        return []
+    return [place for place, value in _texts(top) if MASK in value and _is_mask(place, value)]
+
+
+def find_urls(top: Element) -> list[Place]:
+    """Return the places in a subtree that contain a URL."""
+    return [place for place, value in _texts(top) if "://" in value]
+
+
+def masked_value(place: Place) -> str | None:
+    """Return the masked form of a place's text, or None if the text holds no secret."""
+    return _masked(place, place.value, PATTERNS, for_remote=False)
 
 
 def values_by_key(top: Element) -> dict[str, str]:
@@ -100,20 +130,30 @@ def values_by_key(top: Element) -> dict[str, str]:
 def is_secret_for_remote(name: str, value: str, cib: Element) -> bool:
     """Return whether remote nodes must not see a node attribute that is kept outside the CIB."""
     is_named = is_secret(name, PATTERNS + SUSPECT_PATTERNS) and not _is_derived(name, cib, PATTERNS, for_remote=True)
-    return (is_named and bool(value)) or _embeds_secret(value, PATTERNS, for_remote=True)
+    return (is_named and bool(value)) or _may_embed_secret(value, PATTERNS)
 
 
 def _texts(top: Element) -> Iterator[tuple[Place, str]]:
     """Yield each named value, and each other text that is not a single plain word."""
     for element in top.iter():
         if is_comment(element):
-            yield Place(element, ""), element.text or ""
+            yield Place(element, ""), text_of_comment(element)
         elif element.tag == "lrm_rsc_op":  # These make up most of a large CIB, and the cluster writes the rest of them.
             yield from ((Place(element, name), text) for name in _AGENT_OUTPUT if (text := element.get(name)))
         else:
             for name, text in element.items():
-                if name in _VALUES or name in _PROSE or text == MASK or _MAY_EMBED.search(text):
+                if name in _VALUES or name in _PROSE or MASK in text or _MAY_EMBED.search(text):
                     yield Place(element, name), text
+
+
+def _is_mask(place: Place, value: str) -> bool:
+    """Return whether the asterisks in a text stand for a secret. In prose, they can also be decoration."""
+    if not _MASK.search(value):
+        return False
+    if not place.is_prose or (place.attribute and value == MASK):
+        return True
+    secrets = (secret for line in value.split("\n") for secret in embedded_secrets(line))
+    return re.search(r"(?:://[^\s*]{0,256}|\w=)\*{6}", value) is not None or any(map(_MASK.search, secrets))
 
 
 def _masked(place: Place, value: str, patterns: tuple[str, ...], for_remote: bool) -> str | None:
@@ -121,31 +161,37 @@ def _masked(place: Place, value: str, patterns: tuple[str, ...], for_remote: boo
     element, attribute = place
     if for_remote and attribute == "error-output":
         return MASK  # One service must not read another's log.
-    if attribute in _VALUES:
-        name = _given_name(place)
-        if element.tag == "recipient" or name == "notification-recipient":
-            if for_remote:
-                return MASK
-            if (url := masked_url(value)) is not None:
-                return url
-        if is_secret(name, patterns + SUSPECT_PATTERNS if for_remote else patterns):
-            is_parameter = next(element.iterancestors("status", "nodes", "crm_config"), None) is None
-            if is_parameter or (value and not _is_derived(name, element, patterns, for_remote)):
-                return MASK
-    is_embedded = _embeds_secret(value, patterns, for_remote)
-    if not (is_embedded or place.is_prose):
+    if value == MARK:
         return None
-    # Diffs pair each line with its masked form, so the number of lines must not change.
-    masked = "\n".join(masked_text(line, patterns) for line in value.split("\n"))
-    if masked == value and not (MASK in value and masked_text(value.replace(MASK, "x"), patterns) == value):
-        return MASK if is_embedded else None
-    return MASK if for_remote or attribute in _VALUES else masked
+    name = _given_name(place) if attribute in _VALUES else ""
+    if attribute in _VALUES and (element.tag == "recipient" or name == "notification-recipient"):
+        if for_remote:
+            return MASK
+        if (url := masked_url(value)) is not None:
+            return url
+    is_named = attribute in _VALUES and is_secret(name, patterns + SUSPECT_PATTERNS if for_remote else patterns)
+    if is_named and next(element.iterancestors("status", "nodes", "crm_config"), None) is not None:
+        is_named = bool(value) and not _is_derived(name, element, patterns, for_remote)
+    if for_remote and (is_named or _may_embed_secret(value, patterns)):
+        return MASK
+    if place.is_prose:
+        # Diffs pair each line with its masked form, so the number of lines must not change.
+        masked = "\n".join(masked_text(line, patterns) for line in value.split("\n"))
+        if masked == value and "\n" not in value:  # `masked_text` skips a few forms, such as `token=123`.
+            masked = shown("", value, patterns)
+    elif is_named or _MAY_EMBED.search(value):
+        masked = shown(name if is_named else "", value, patterns)
+    else:
+        return None
+    if masked == value and not _is_mask(place, value):
+        return None
+    return MASK if for_remote else masked
 
 
-def _embeds_secret(value: str, patterns: tuple[str, ...], for_remote: bool) -> bool:
+def _may_embed_secret(value: str, patterns: tuple[str, ...]) -> bool:
     if not _MAY_EMBED.search(value):
         return False
-    return is_masked("", value, patterns) or (for_remote and _REMOTE_SETTING.search(value) is not None)
+    return is_masked("", value, patterns) or _REMOTE_SETTING.search(value) is not None
 
 
 def _given_name(place: Place) -> str:
@@ -182,5 +228,4 @@ def _identity(element: Element) -> str:
 def _appearance(element: Element) -> str:
     if not is_comment(element):
         return tag_of(element)
-    text = element.text or ""
-    return _masked(Place(element, ""), text, PATTERNS, for_remote=False) or text
+    return masked_value(Place(element, "")) or element.text or ""

@@ -8,7 +8,7 @@ from msgspec import Struct, field
 
 from cib.catalogue.option_definition import Setting
 from cib.catalogue.value_checks import problem
-from ipc.access.secret_masking import MASK, is_masked
+from ipc.access.secret_masking import MASK, is_secret, shown
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.language.parsed_objects import AttributeSet, Pair
 
@@ -68,24 +68,21 @@ class FieldGroup(Struct):
 
 def field_of(setting: Setting, prefix: str, value: str | None, *, required: bool = False) -> Field:
     """Return the form field for a setting."""
-    secret = is_masked(setting.name, value or "")
-    kind = "secret" if secret else "duration" if setting.kind == "timeout" else setting.kind
+    text = shown(setting.name, value or "")
+    is_hidden = text == MASK or (not text and is_secret(setting.name))
+    kind = "secret" if is_hidden else "duration" if setting.kind == "timeout" else setting.kind
     words = setting.words or (_BOOLEAN if kind == "boolean" else ())
     if value and words and value not in words:
         words = (*words, value)  # Keep a legacy value or synonym selectable.
     return Field(
-        f"{prefix}{setting.name}", setting.name, _shown(value, secret=secret), kind, setting.default, setting.short,
+        f"{prefix}{setting.name}", setting.name, text, kind, setting.default, setting.short,
         setting.more, words, required, problem(setting, "?"), _PATTERNS.get(kind, ""),
     )  # fmt: skip
 
 
-def _shown(value: str | None, *, secret: bool) -> str:
-    return "" if not value else MASK if secret else value
-
-
 def setting_problem(setting: Setting, value: str) -> str:
     """Return the validation error for a value, or "" if it is valid."""
-    if not value or value == MASK:
+    if not value or MASK in value:
         return ""
     expected = problem(setting, value)
     return f"expected {expected}, found '{value}'" if expected else ""
@@ -160,11 +157,7 @@ def with_values(sets: tuple[object, ...], keyword: str, given: Mapping[str, str]
     """
     content = plain_set(sets, keyword)
     before = values_in(content)
-    changed = {
-        name: value
-        for name, value in given.items()
-        if value != before.get(name, "") and not (value == MASK and name in before and is_masked(name, before[name]))
-    }
+    changed = {name: value for name, value in given.items() if value != shown(name, before.get(name, ""))}
     if not changed:
         return sets
     pairs = []

@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 
 from console.drafts.draft import Draft, DraftStage, copy_of
-from console.drafts.masked_secrets import masks_left
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.configuration.commit import Conflict, commit
+from manage.configuration.secrets_check import check_masks
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.cib_without_status import WithoutStatus
 from manage.frontend.actions.dry_run import MemoryBackend
@@ -127,7 +127,7 @@ def title_of(stage: DraftStage) -> str:
 def apply(stage: DraftStage, backend: Backend) -> None:
     """Commit a draft's changes atomically on top of the current configuration. On Failure, nothing is written."""
     copy = copy_of(stage)
-    if masked := masks_left(copy):
+    if masked := check_masks(copy):
         raise Failure(exit_codes.DATA_ERROR, masked[0].text)
     try:
         commit(copy, WithoutStatus(backend))

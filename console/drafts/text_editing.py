@@ -11,12 +11,11 @@ from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects, replace_objects
-from manage.configuration.masked_secrets import unmask_xml
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.sections import objects_in
 from manage.configuration.show import in_its_section, select, text_of
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.parsed_objects import ConfigurationObject, RawXml
+from manage.language.parsed_objects import RawXml
 
 SOURCE = "text"
 """The source name in syntax errors, as in `text:3`."""
@@ -52,7 +51,7 @@ def replace_from_text(copy: WorkingCopy, text: str, instead_of: Iterable[Element
     Raises LanguageError, or Failure with all syntax errors.
     """
     entries = parse_text(text.replace("\r\n", "\n"), SOURCE)
-    things = [_unmasked(entry.thing, copy) for entry in entries]
+    things = [entry.thing for entry in entries]
     remarks = [entry.remarks for entry in entries]
     replace_objects(copy, list(instead_of), things, remarks)
     return [getattr(thing, "id", "") or getattr(thing, "name", "") for thing in things]
@@ -61,12 +60,12 @@ def replace_from_text(copy: WorkingCopy, text: str, instead_of: Iterable[Element
 def add_lines(copy: WorkingCopy, text: str) -> None:
     """Add or update the objects defined in `text`. Raises Failure or LanguageError."""
     entries = parse_text(text.replace("\r\n", "\n"), SOURCE)
-    load_objects(copy, [_unmasked(each.thing, copy) for each in entries], "update", [each.remarks for each in entries])
+    load_objects(copy, [each.thing for each in entries], "update", [each.remarks for each in entries])
 
 
 def replace_from_xml(copy: WorkingCopy, text: str, instead_of: Element | None) -> None:
     """Add an object from XML, or replace `instead_of` with it. Raises LanguageError."""
-    thing = _element(text.strip(), copy)
+    thing = _element(text.strip())
     if instead_of is not None:
         replace_objects(copy, [instead_of], [thing])
         return
@@ -80,20 +79,10 @@ def with_members(elements: Iterable[Element]) -> list[Element]:
     return as_loaded(list(dict.fromkeys(found)))
 
 
-def _unmasked(thing: ConfigurationObject, copy: WorkingCopy) -> ConfigurationObject:
-    """Replace the placeholders for hidden secrets with the real values, in a configuration object that was entered as
-    raw XML.
-
-    Objects in crm syntax are left unchanged, because their placeholders are replaced when they are stored.
-    """
-    return _element(thing.text, copy) if isinstance(thing, RawXml) else thing
-
-
-def _element(text: str, copy: WorkingCopy) -> RawXml:
-    """Parse submitted XML and restore its masked secrets. Raises LanguageError."""
+def _element(text: str) -> RawXml:
+    """Parse submitted XML. Raises LanguageError."""
     try:
         element = parse_xml(text)
-        unmask_xml(element, copy.root, copy.base)
         line = to_line(element)
         parse_xml(line)  # Reject references to entities of the discarded DTD.
     except MalformedXml as error:

@@ -9,11 +9,10 @@ from cib.values.validation_reports import Report
 from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import DraftedConfiguration
 from console.drafts.forms import agent_of, parse_element
-from console.drafts.masked_secrets import masks_left
 from manage.configuration.node_addresses import known_locally
 from manage.configuration.precommit_checks import problems
 from manage.configuration.resources_check import check_for_cluster, check_for_file, missing_monitors
-from manage.configuration.secrets_check import check_stored_secrets
+from manage.configuration.secrets_check import check_masks, check_stored_secrets
 from manage.configuration.sections import RESOURCES, object_id
 from manage.configuration.values_check import tolerate_harmless
 from manage.configuration.working_copy import WorkingCopy
@@ -43,7 +42,7 @@ def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) 
         reports = check_for_cluster(view.copy, agents, known_locally) if live else check_for_file(view.copy)
         reports = tolerate_harmless(view.copy, reports)
         reports += missing_monitors(view.copy, whole=False) + check_stored_secrets(view.copy) if live else []
-    found = [*masks_left(view.copy), *problems(view.copy, True, reports)]
+    found = [*check_masks(view.copy), *problems(view.copy, True, reports)]
     owners = _owners(view.copy) if found else {}
     told = (DraftProblem(owners.get(each.id, ""), each.severity, _sentence(each, owners), each.code) for each in found)
     return sorted(dict.fromkeys(told), key=lambda each: each.severity != "error")

@@ -91,7 +91,7 @@ def _digest(data: bytes) -> str:
 
 def save_masked(text: str, secrets: tuple[str, ...]) -> str:
     """Save an edited text with its secrets masked, and return a message that gives its path."""
-    masking, data = Masking(secrets), text.encode(errors="surrogateescape")
+    masking, data = Masking(secrets, keeps_urls=True), text.encode(errors="surrogateescape")
     if is_xml(data):
         masked = masking.document(data)
     else:

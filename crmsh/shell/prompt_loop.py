@@ -156,5 +156,5 @@ class PromptLoop:
 def has_secret(line: str, patterns: tuple[str, ...] = ()) -> bool:
     """Return whether a line sets a password, another secret, or a parameter that matches `patterns`."""
     words = line.split()
-    masked = secret_masking.Masking(patterns).text(secrets_in_lines.masked_recipients(line))
+    masked = secret_masking.Masking(patterns, keeps_urls=True).text(secrets_in_lines.masked_recipients(line))
     return masked != line or ("set" in words and any(map(is_secret, words)))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
+from cib.access.new_masks import stored_masks
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS, RECOVERY_POLICY
 from cib.document import Document
 from cib.values.validation_reports import Report
@@ -11,11 +12,13 @@ from crmd.messages import Divergence
 from host.health.database_replication import about_replication
 from host.health.failover.findings import about_failover
 from host.health.failover.readiness import Observed, assess_failover
+from ipc.access.secret_masking import MASK
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
+from manage.configuration.masked_secrets import owner_of
 from manage.configuration.monitors_check import check_monitors, unmonitored
-from manage.configuration.sections import resource_default_names
+from manage.configuration.sections import is_object, resource_default_names
 from manage.simulation.inactive_resources import InactiveReason
 from manage.status.background_health_results import A_FILE, LiveResults
 from manage.status.health import findings
@@ -50,7 +53,7 @@ def all_findings(
     if (run := rolling_restart_record.read(document)) is not None:
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
-    live = [*live, *about_recovery_policy(document)]
+    live = [*live, *about_recovery_policy(document), *about_masks(document, model)]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None
@@ -68,6 +71,20 @@ def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]
     for each in kept:
         if now - each.kept_at < REMEMBERED_S and not each.is_empty and not each.edit:
             yield Finding.of(RISK, "configuration.diverged", summary, each.reason, remedy=advice, last=each.kept_at)
+
+
+def about_masks(document: Document, model: Callable[[], Cluster]) -> Iterator[Finding]:
+    """Yield a finding for each mask that is stored in place of a real value. In a report, masks are expected."""
+    masks = stored_masks(document)
+    for place in masks if masks and not model().sanitized else ():
+        name = owner_of(place)
+        yield Finding.of(
+            RISK,
+            "configuration.mask",
+            f"{place.name} of {name} contains the mask {MASK} instead of the real value",
+            remedy=advise("Replace the mask", "crm configure edit", name if is_object(place.owner) else "xml"),
+            facts={"object": name, "name": place.name},
+        )
 
 
 def about_recovery_policy(document: Document) -> Iterator[Finding]:

@@ -9,9 +9,11 @@ from contextlib import suppress
 
 from cib.document import Document
 from crmd.client import ClientError
+from crmd.remote_access.remote_node_certificates import is_remote_machine
 from heartbeat.systemd_unit import UNIT, query_unit
 from host.health.assessment import about_divergences, all_findings, results_for_file
 from host.health.checks_on_nodes import NotPrivileged, run_live_checks
+from ipc.files.node_directories import NodeDirectories
 from ipc.status_notices import CIB_EDIT
 from manage import controller_connection
 from manage.actions.edit_configuration import read_copy
@@ -90,4 +92,8 @@ def assess(backend: Backend, status: ClusterStatus, data: bytes, live: Sequence[
     why = inactive_reasons_of(data, names_to_explain(status)) if status.is_known else {}
     document = Document.from_bytes(data, "the CIB")
     reports, moves = verify_cib(data), leftovers(read_copy(backend))
-    return all_findings(document, status, reports, moves, why, live, lambda: cluster_of(document, int(time.time())))
+    found = all_findings(document, status, reports, moves, why, live, lambda: cluster_of(document, int(time.time())))
+    if backend.live and is_remote_machine(NodeDirectories.from_environment().config):
+        # A remote node receives the CIB with its secrets masked.
+        return [each for each in found if each.code != "configuration.mask"]
+    return found

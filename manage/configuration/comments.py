@@ -9,13 +9,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cib.tree.elements import Tree
-from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, text_of_comment
+from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, remove_element, text_of_comment
 from manage.configuration.sections import CONTAINERS, RESOURCES
 
 
 def comment_lines(element: Element) -> tuple[str, ...]:
     """Return an object's comments as lines that start with `#`."""
-    return (*comment_lines_above(element), *_lines(_inside(element)))
+    return _lines(comments_of(element))
+
+
+def comments_of(element: Element) -> list[Element]:
+    """Return the XML comments that belong to an object."""
+    return [*comments_above(element), *_inside(element)]
 
 
 def comment_lines_above(element: Element) -> tuple[str, ...]:
@@ -27,7 +32,7 @@ def set_comments(document: Tree, element: Element, remarks: Sequence[str]) -> No
     """Replace the comments of an object."""
     if comment_lines(element) == tuple(remarks):
         return
-    for comment in (*comments_above(element), *_inside(element)):
+    for comment in comments_of(element):
         document.remove(comment)
     for remark in reversed(remarks):
         document.insert(element, make_comment(remark), 0)
@@ -93,6 +98,20 @@ def _inside(element: Element) -> list[Element]:
     return found + waiting
 
 
+def bare_line(line: str) -> str:
+    """Return a line of a comment without surrounding whitespace, and without backslashes that would continue it."""
+    return line[: len(line.replace("\\", " ").rstrip())].lstrip()
+
+
+def split_comments(top: Element) -> Element:
+    """Replace each multi-line comment in a detached element with one comment per line, and return the element."""
+    for comment in [each for each in top.iter() if is_comment(each) and "\n" in text_of_comment(each)]:
+        for line in filter(str.strip, text_of_comment(comment).split("\n")):
+            comment.addprevious(make_comment(line))
+        remove_element(comment)
+    return top
+
+
 def _lines(comments: list[Element]) -> tuple[str, ...]:
-    lines = [line.strip().rstrip("\\ ") for comment in comments for line in text_of_comment(comment).split("\n")]
+    lines = [bare_line(line) for comment in comments for line in text_of_comment(comment).split("\n")]
     return tuple(line if line.startswith("#") else f"# {line}" for line in lines if line)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+from cib.access.new_masks import new_masks
 from cib.tree.xml import Element, add_element, children, clone, descendants, shell_of, tag_of
 from ipc import exit_codes
-from ipc.access.secret_masking import MASK
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, text_of
@@ -63,12 +63,9 @@ class DeclaredFile:
             declared = WorkingCopy(empty)
         else:
             declared = self._build_entries(empty, current)
-        for name, parameter in unmask_all(declared.document, current):
-            raise self.error(
-                name,
-                f"{parameter} of {name} is masked as {MASK}, and the cluster has no previous value for it. Write the "
-                "real value, or omit the parameter and set it with 'crm resource secret'",
-            )
+        unmask_all(declared.document, current)
+        for report in new_masks(current, declared.root):
+            raise self.error(report.id, report.sentence())
         return declared
 
     def _build_entries(self, empty: Element, current: Element) -> WorkingCopy:

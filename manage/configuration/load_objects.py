@@ -6,14 +6,20 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from cib.tree.elements import Tree
-from cib.tree.xml import Element, children, clone, descendants, find_by_id, ids_in, parent_of, tag_of, to_line
+from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
 from ipc.access.secret_masking import MASK
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.comments import add_comments, comment_lines, copy_inner_comments, set_comments
+from manage.configuration.comments import (
+    add_comments,
+    comment_lines,
+    comment_lines_above,
+    copy_inner_comments,
+    set_comments,
+)
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.group_members import free_members
 from manage.configuration.legacy_options import upgrade_legacy_options
-from manage.configuration.masked_secrets import unmasked_comments
+from manage.configuration.masked_secrets import object_key, unmasked_comments
 from manage.configuration.object_sort_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.properties import configured_properties
 from manage.configuration.property_synonyms import assigned_properties, update_synonyms
@@ -159,26 +165,29 @@ def _put_each(
         except LanguageError as error:
             error.about = thing
             raise
-        comments = _unmasked_remarks(copy, elements[place], remarks[place] if remarks else (), loading)
+        comments = _unmasked_remarks(copy, elements[place], remarks[place] if remarks else ())
         _put_comments(copy.document, elements[place], thing, comments, loading)
         owners += [thing] * (len(loading.open_references) - len(owners))
     _resolve_references(copy, loading, owners)
     return [elements[place] for place in sorted(elements)]
 
 
-def _unmasked_remarks(
-    copy: WorkingCopy, element: Element, remarks: tuple[str, ...], loading: Loading
-) -> tuple[str, ...]:
+def _unmasked_remarks(copy: WorkingCopy, element: Element, remarks: tuple[str, ...]) -> tuple[str, ...]:
     if not any(MASK in line for line in remarks):
         return remarks
-    versions = (element, loading.former.get(object_id(element)), find_by_id(copy.base, element.get("id", "")))
-    return unmasked_comments(remarks, (line for each in versions if each is not None for line in comment_lines(each)))
+    for version in (element, copy.previous_version(element), copy.base_objects.get(object_key(element))):
+        remarks = remarks if version is None else unmasked_comments(remarks, comment_lines(version))
+    return remarks
 
 
 def _put_comments(
     document: Tree, element: Element, thing: ConfigurationObject, remarks: tuple[str, ...], loading: Loading
 ) -> None:
-    if isinstance(thing, (Monitor, RawXml)) or (isinstance(thing, (Properties, Node)) and not loading.exactly):
+    if isinstance(thing, RawXml):
+        if remarks:
+            set_comments(document, element, (*remarks, *comment_lines(element)[len(comment_lines_above(element)) :]))
+        return
+    if isinstance(thing, Monitor) or (isinstance(thing, (Properties, Node)) and not loading.exactly):
         add_comments(document, element, remarks)
         return
     if loading.exactly and isinstance(thing, (Container, Bundle)) and name_of(thing) in loading.former:

@@ -1,69 +1,62 @@
-"""Restore masked secrets when the output of `show` is loaded again, so that the mask is not stored."""
+"""Restore masked secrets when the output of `show` is loaded again.
+
+A mask stands for the secret with the same name in the previous version of the same object. If several secrets fit, they
+are restored only if the parts of the object that hold them are unedited. Every other mask is left for the checks to
+reject.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
 
-from cib.access.masking import Place, find_masks, find_secrets, without_secrets
+from cib.access.masking import Place, find_masks, masked_value, without_secrets
 from cib.catalogue.object_kinds import DEFAULTS
 from cib.tree.elements import Tree
-from cib.tree.xml import Element, children, find_by_id, is_comment, make_comment, parent_of, tag_of, text_of_comment
-from ipc.access.secret_masking import MASK, PATTERNS, masked_text
-from manage.configuration.sections import RESOURCES, configuration_in, is_object, object_id, objects_of
+from cib.tree.xml import Element, children, is_comment, make_comment, tag_of, text_of_comment
+from ipc.access.secret_masking import MASK, PATTERNS, masked_text, with_secrets_of
+from manage.configuration.comments import bare_line, comments_of
+from manage.configuration.object_comparison import are_equivalent
+from manage.configuration.sections import RESOURCES, configuration_in, object_id, objects_in, objects_of
+
+ObjectKey = tuple[bool, str]
+_Location = tuple[str, ...]
 
 
-def unmask(element: Element, *known: Element) -> list[str]:
-    """Replace the masked secrets of an object with their real values, and return a notice for each.
+def object_key(element: Element) -> ObjectKey:
+    """Return the identity of an object across versions. A node and a resource can have the same name."""
+    return element.tag == "node", object_id(element)
 
-    The real values are looked up in the documents in `known`, in order. The commit check reports remaining masks.
+
+def unmask(element: Element, previous: Callable[[Element], Element | None]) -> list[str]:
+    """Restore the masked secrets in a detached object or defaults section, and return a notice for each.
+
+    `previous` returns the previous version of an object, or None.
     """
-    notices = [
-        f"{place.name} of {object_id(element)} was masked in the input and keeps its previous value"
-        for place in own_masks(element)
-        if any(_restore(Tree(element), place, element, _previous(root, element)) for root in known)
+    if not find_masks(element):
+        return []
+    objects = children(element) if element.tag in DEFAULTS else [element, *objects_in(element)]
+    return [
+        f"{place.name} of {object_id(each)} was masked in the input and keeps its previous value"
+        for each in objects
+        for place in _unmask_object(Tree(element), each, previous(each))
     ]
-    _unmask_xml_comments(Tree(element), element, (_previous(root, element) for root in known))
-    return notices
 
 
-def unmask_xml(element: Element, *known: Element) -> list[str]:
-    """Like `unmask`, for raw XML, which can also contain members or several sets of defaults."""
-    parts = children(element) if element.tag in DEFAULTS else [element, *element.iterdescendants(*RESOURCES)]
-    return [notice for part in parts for notice in unmask(part, *known)]
-
-
-def unmask_all(document: Tree, known: Element) -> list[tuple[str, str]]:
-    """Replace all masked secrets in a document with their real values from the configuration `known`.
-
-    Return (object ID, parameter name) for each secret that could not be restored.
-    """
+def unmask_all(document: Tree, known: Element) -> None:
+    """Restore the masked secrets in a document from the `configuration` element `known`."""
     configuration = configuration_in(document.root)
     if not find_masks(configuration):
-        return []
-    _unmask_xml_comments(document, configuration, [known])
-    previous = {(each.tag, object_id(each)): each for each in objects_of(known)}
-    return [
-        (object_id(element), place.name)
-        for element in objects_of(configuration)
-        for place in own_masks(element)
-        if not _restore(document, place, element, previous.get((element.tag, object_id(element))))
-        and not place.is_prose
-    ]
-
-
-def own_masks(element: Element) -> list[Place]:
-    """Return an object's masked attributes, excluding those of its members.
-
-    The nvpairs come last, because the other attributes determine which previous nvpair they correspond to.
-    """
-    masks = [place for place in find_masks(element) if place.attribute and _resource(place.element, element) is element]
-    return sorted(masks, key=lambda place: place.element.tag == "nvpair")
+        return
+    previous = {object_key(each): each for each in objects_of(known)}
+    for element in objects_of(configuration):
+        _unmask_object(document, element, previous.get(object_key(element)))
+    _unmask_comments(document, _comments_outside_objects(configuration), _comments_outside_objects(known))
 
 
 def owner_of(place: Place) -> str:
     """Return the name of the configuration object that contains a place."""
-    around = [each for each in (place.element, *place.element.iterancestors()) if not is_comment(each)]
-    return next((object_id(each) for each in around if is_object(each)), "the configuration")
+    return object_id(place.owner) or "the configuration"
 
 
 def masked_comment(text: str, patterns: tuple[str, ...] = PATTERNS) -> str:
@@ -72,95 +65,119 @@ def masked_comment(text: str, patterns: tuple[str, ...] = PATTERNS) -> str:
 
 
 def unmasked_comments(texts: Sequence[str], previous: Iterable[str]) -> tuple[str, ...]:
-    """Return comments in which each masked one is replaced by the previous comment that it was made from."""
-    if not any(MASK in text for text in texts):
-        return tuple(texts)
-    originals: dict[str, list[str]] = {}
-    for text in previous:
-        if MASK not in text:
-            originals.setdefault(masked_comment(text), []).append(text)
-    return tuple(originals[text].pop(0) if MASK in text and originals.get(text) else text for text in texts)
+    """Return comments in which each masked line is replaced by the line of `previous` that it was made from."""
+    originals: defaultdict[str, list[str]] = defaultdict(list)
+    for line in (line for text in previous for line in text.split("\n")):
+        originals[_comment_words(masked_comment(line))].append(_comment_words(line))
+    comments = [text.split("\n") for text in texts]
+    masked: defaultdict[str, list[tuple[list[str], int]]] = defaultdict(list)
+    for lines in comments:
+        for number, line in enumerate(lines):
+            if MASK in line:
+                masked[_comment_words(line)].append((lines, number))
+    for words, places in masked.items():
+        found = originals[words]
+        if len(set(found)) == 1:
+            found = found[:1] * len(places)
+        if len(found) == len(places):
+            for (lines, number), original in zip(places, found, strict=True):
+                lines[number] = lines[number].replace(words, original)
+    return tuple("\n".join(lines) for lines in comments)
 
 
-def _unmask_xml_comments(document: Tree, top: Element, known: Iterable[Element | None]) -> None:
-    comments = [each for each in top.iter() if is_comment(each) and MASK in text_of_comment(each)]
-    previous = (each for root in known if root is not None for each in root.iter() if is_comment(each))
-    texts = unmasked_comments(list(map(text_of_comment, comments)), map(text_of_comment, previous))
-    for comment, text in zip(comments, texts, strict=True):
-        if MASK not in text:
-            document.replace(comment, make_comment(text))
+def _comment_words(line: str) -> str:
+    """Return a comment line without the marks and spaces that differ between crm syntax and XML."""
+    return bare_line(line).lstrip("# ")
 
 
-def _resource(part: Element, element: Element) -> Element:
-    return part if part.tag in RESOURCES else next(part.iterancestors(*RESOURCES), element)
+def _comments_outside_objects(configuration: Element) -> list[Element]:
+    owned = {comment for each in objects_of(configuration) for comment in comments_of(each)}
+    return [each for each in configuration.iter() if is_comment(each) and each not in owned]
 
 
-def _previous(root: Element, element: Element) -> Element | None:
-    identifier = element.get("id")
-    return next(root.iter(tag_of(element)), None) if identifier is None else find_by_id(root, identifier)
+def _unmask_comments(document: Tree, comments: list[Element], previous: list[Element]) -> None:
+    texts = [text_of_comment(each) for each in comments]
+    if any(MASK in text for text in texts):
+        restored = unmasked_comments(texts, map(text_of_comment, previous))
+        for comment, text, original in zip(comments, texts, restored, strict=True):
+            if original != text:
+                document.replace(comment, make_comment(original))
 
 
-def _restore(document: Tree, place: Place, element: Element, previous: Element | None) -> bool:
-    """Restore the real value of a masked attribute from the previous version of its object.
-
-    Return False if the previous value is missing or ambiguous.
-    """
+def _unmask_object(document: Tree, element: Element, previous: Element | None) -> list[Place]:
+    """Restore the masks of an object, excluding those of its members. Return the restored attributes."""
     if previous is None:
-        return False
-    now = place.value
-    # A saved interrupted edit masks only the password. The text around it may have changed.
-    masks = find_secrets(previous)
-    found = [
-        each
-        for each in _counterparts(place, element, previous)
-        if each.value != now and now in (MASK, masks.get(each), masked_text(each.value))
-    ]
-    if place.element.tag == "recipient":
-        found = _by_position(place, element, found)
-    # An object can have several passwords with one name, such as one for each node or recipient.
-    for identity in (_conditions, _id):
-        if len({each.value for each in found}) > 1:
-            found = [each for each in found if identity(each.element) == identity(place.element)]
-    if found:
-        document.set_attribute(place.element, place.attribute, found[0].value)
-    return bool(found)
+        return []
+    _unmask_comments(document, comments_of(element), comments_of(previous))
+    masks: defaultdict[_Location, list[Place]] = defaultdict(list)
+    for place in find_masks(element):
+        if place.attribute and not any(each.tag in RESOURCES for each in _path(place, element)):
+            masks[_location(place, element)].append(place)
+    if not masks:
+        return []
+    current = _places_by_location(previous)
+    restored: list[Place] = []
+    ambiguous: list[tuple[Place, Place]] = []
+    for location, places in masks.items():
+        undecided: list[Place] = []
+        fitting: set[Place] = set()
+        for place in places:
+            tried = ((each, _real_value(place.value, each)) for each in current[location])
+            values = {each: value for each, value in tried if value is not None}
+            if len(set(values.values())) > 1:
+                undecided.append(place)
+                fitting.update(values)
+            elif values and (value := values.popitem()[1]) != place.value:
+                document.set_attribute(place.element, place.attribute, value)
+                restored.append(place)
+        if len(undecided) == len(fitting):
+            ambiguous += zip(undecided, (each for each in current[location] if each in fitting), strict=True)
+    return restored + _restore_if_unedited(document, ambiguous, element, previous)
 
 
-def _counterparts(place: Place, element: Element, other: Element) -> list[Place]:
-    """Return the places in the object `other` that have the same name and location as a place in `element`."""
-    similar = other.iter(tag_of(place.element))
-    places = (Place(each, place.attribute) for each in similar if place.attribute in each.attrib)
-    return [each for each in places if _location(each, other) == _location(place, element)]
+def _real_value(masked: str, current: Place) -> str | None:
+    """Return a masked value with the secrets of `current` filled in, or None if they do not fit."""
+    if _is_masked_form(masked, current):
+        return current.value
+    return None if current.is_prose else with_secrets_of(current.value, masked)
 
 
-def _by_position(place: Place, element: Element, found: list[Place]) -> list[Place]:
-    """Choose among the previous recipients that look alike when masked, such as two webhooks on one server.
-
-    crm syntax does not show their IDs. If one of them was deleted or added, the choice is unknown.
-    """
-    present = [each.value for each in _counterparts(place, element, element)]
-    missing = [each for each in found if each.value not in present]
-    return missing[:1] if len(missing) == present.count(place.value) else found if len(found) == 1 else []
+def _is_masked_form(masked: str, current: Place) -> bool:
+    # Users can have any value masked as a whole, and the file of an interrupted edit is masked as plain text.
+    return masked in (MASK, masked_value(current), masked_text(current.value))
 
 
-def _location(place: Place, element: Element) -> list[str]:
-    """Return the name of a place, followed by the tags of its enclosing elements within the object `element`."""
-    found: list[str] = [place.name]
-    part: Element | None = place.element
-    while part is not None and part is not element:
-        found.append(tag_of(part))
-        part = parent_of(part)
+def _restore_if_unedited(
+    document: Tree, pairs: list[tuple[Place, Place]], element: Element, previous: Element
+) -> list[Place]:
+    """Give each masked place the value of its previous place, if that reproduces the parts that hold them exactly."""
+    if not all(_is_masked_form(place.value, former) for place, former in pairs):
+        return []
+    mark = document.mark()
+    for place, former in pairs:
+        document.set_attribute(place.element, place.attribute, former.value)
+    parts = {(_path(place, element)[-1], _path(former, previous)[-1]) for place, former in pairs}
+    if all(are_equivalent(part, former, frozenset()) for part, former in parts):
+        return [place for place, _ in pairs]
+    document.undo_to(mark)
+    return []
+
+
+def _places_by_location(element: Element) -> defaultdict[_Location, list[Place]]:
+    found: defaultdict[_Location, list[Place]] = defaultdict(list)
+    parts = (each for child in children(element) if child.tag not in RESOURCES for each in child.iter("*"))
+    for part in (element, *parts):
+        for place in (Place(part, name) for name, _ in part.items()):
+            found[_location(place, element)].append(place)
     return found
 
 
-def _conditions(part: Element) -> object:
-    """Return the context that determines when an nvpair applies: its alert recipient, operation, score and rules."""
-    if part.tag != "nvpair":
-        return None
-    attribute_set = next(part.iterancestors())
-    around = (*part.iterancestors("recipient", "op"), attribute_set, *attribute_set.iter("expression"))
-    return [[each.get(name) for name in ("name", "attribute", "operation", "value", "score")] for each in around]
+def _location(place: Place, element: Element) -> _Location:
+    """Return the name of a place, followed by the tags of its enclosing elements within the object `element`."""
+    return place.name, *map(tag_of, _path(place, element))
 
 
-def _id(part: Element) -> object:
-    return part.get("id")
+def _path(place: Place, element: Element) -> list[Element]:
+    """Return the element of a place and its ancestors within the object `element`, innermost first."""
+    path = [place.element, *place.element.iterancestors()]
+    return path[: path.index(element)]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.access.new_masks import MASKED
 from cib.checking.ignored_settings import check_ignored_settings
 from cib.configuration import voteless_nodes
 from cib.document import Document
@@ -19,7 +20,7 @@ from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.agents_check import SHORT_TIMEOUT, AgentSource, as_warnings, check_agents
 from manage.configuration.resources_check import check_for_cluster, check_resources, missing_monitors
-from manage.configuration.secrets_check import MASKED, NOT_STORED, check_secrets, check_stored_secrets
+from manage.configuration.secrets_check import NOT_STORED, check_secrets, check_stored_secrets
 from manage.configuration.values_check import INVALID_VALUE, check_values
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from cib.catalogue.object_kinds import DEFAULTS, OBJECTS
 from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.configuration.masked_secrets import unmask_xml
+from manage.configuration.masked_secrets import unmask
 from manage.configuration.sections import RESOURCES, kind_with_article, section_for
 from manage.language.parsed_objects import RawXml
 from manage.language.xml_conversion import read
@@ -33,7 +33,7 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
             "xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}", word=tag
         )
     if copy.loading is None or copy.loading.unmasks:
-        copy.notices += unmask_xml(element, copy.root, copy.base)
+        copy.notices += unmask(element, copy.previous_version)
     if tag in ("rsc_defaults", "op_defaults", "fencing-topology"):
         return _put_section(copy, element)
     identifier = element.get("id", "")

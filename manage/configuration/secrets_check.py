@@ -6,44 +6,34 @@ import os
 import shlex
 from pathlib import Path
 
-from cib.access.masking import Place, find_masks
+from cib.access.new_masks import new_masks
 from cib.tree.nvpairs import values_of
-from cib.tree.xml import Element
 from cib.values.validation_reports import Report
 from ipc.access.secret_files import MARK, NoSecret, secret_path
-from ipc.access.secret_masking import MASK, is_secret
 from ipc.files.node_directories import NodeDirectories
 from manage import controller_connection
 from manage.cib_backend import Backend
 from manage.configuration.commit import short_list
-from manage.configuration.masked_secrets import own_masks
-from manage.configuration.sections import configuration_in, kind_of, object_id, primitives
+from manage.configuration.sections import configuration_in, primitives
 from manage.configuration.working_copy import WorkingCopy
 
-MASKED = "secret.masked"
 NOT_STORED = "secret.not-stored"
 _DIFFERENT = "secret.different"
-_MASKED_PASSWORD = "secret.masked-password"
 _TAG = "instance_attributes"
 
 
 def check_secrets(copy: WorkingCopy, backend: Backend) -> list[Report]:
     """Report the masks and the references to missing secrets that a change adds."""
-    removed = _removed_secrets(copy) if (masks := new_masks(copy)) else {}
-    reports = [_mask_report(element, place, removed) for element, place in masks]
+    reports = check_masks(copy)
     # A CIB file may describe another cluster, and the dry run of a rename copies no secrets.
     if backend.live and not (backend.is_dry_run and copy.confirmed_removals):
         reports += check_stored_secrets(copy)
     return reports
 
 
-def new_masks(copy: WorkingCopy) -> list[tuple[Element, Place]]:
-    """Return each object and place in which a change would store a mask instead of the real value."""
-    if not copy.root.xpath("boolean(.//@*[contains(., $mask)])", mask=MASK):
-        return []
-    before = {place.key for place in find_masks(configuration_in(copy.base))}
-    masks = ((element, place) for element in copy.objects() for place in own_masks(element))
-    return [(element, place) for element, place in masks if not place.is_prose and place.key not in before]
+def check_masks(copy: WorkingCopy) -> list[Report]:
+    """Report each mask that a change would store instead of the real value. The controller rejects these too."""
+    return new_masks(configuration_in(copy.base), copy.root)
 
 
 def check_stored_secrets(copy: WorkingCopy) -> list[Report]:
@@ -87,24 +77,6 @@ def stored_parameters(copy: WorkingCopy, resource: str) -> list[str]:
     ruled = [each.get("id-ref") or each.get("id", "") for source in sources for each in source.iterfind(_TAG)]
     values = (values_of(sources, _TAG, active=[active]) for active in ruled)
     return sorted({name for each in values for name, value in each.items() if value == MARK})
-
-
-def _mask_report(element: Element, place: Place, removed: dict[str, list[str]]) -> Report:
-    """Report a mask whose real value is unknown.
-
-    Exports have always masked passwords, so a script that loads one may set them afterwards. Such a script does not
-    expect masked tokens or URLs.
-    """
-    kind, owner = kind_of(element), object_id(element)
-    text = f"{place.name} is masked as {MASK}, and the cluster has no previous value that clearly matches"
-    export = "export the configuration with 'crm configure save', which does not mask it"
-    if place.element.tag != "nvpair" or place.value != MASK or is_secret(place.name, ("*token",)):
-        return Report(MASKED, "error", f"{text}. Write the real value, or {export}", kind, owner)
-    if place.name in removed:
-        former = short_list(removed[place.name])
-        text += f". This change removes {former} with that secret: to change an ID, use 'crm configure rename'"
-        return Report(_MASKED_PASSWORD, "error", text, kind, owner)
-    return Report(_MASKED_PASSWORD, "warning", f"{text}. Set the real value, or {export}", kind, owner)
 
 
 def _removed_secrets(copy: WorkingCopy) -> dict[str, list[str]]:

@@ -22,7 +22,7 @@ from cib.tree.xml import (
 )
 from ipc.access.secret_masking import PATTERNS
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.configuration.comments import comment_lines, comment_lines_above
+from manage.configuration.comments import comment_lines, comment_lines_above, split_comments
 from manage.configuration.masked_secrets import masked_comment
 from manage.configuration.object_sort_order import as_shown
 from manage.configuration.resource_references import refers_to
@@ -137,7 +137,7 @@ def _format(writer: Writer, obscure: tuple[str, ...], elements: list[Element]) -
             comments = comment_lines(element)
         except NotExpressible:
             comments = comment_lines_above(element)
-            thing = RawXml(to_text(in_its_section(without_secrets(element, obscure), element)))
+            thing = RawXml(to_text(in_its_section(split_comments(without_secrets(element, obscure)), element)))
         out += (*(masked_comment(line, obscure) for line in comments), write(thing, writer))
     return "".join(f"{line}\n" for line in out)
 

@@ -18,7 +18,7 @@ from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, ROLLI
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import is_false, is_true
 from ipc.access.secret_files import MARK
-from ipc.access.secret_masking import shown
+from ipc.access.secret_masking import MASK, is_masked
 from manage.configuration.agent_state import ConfiguredAgents, may_be_agent_state
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.sections import RESOURCES, object_id
@@ -82,7 +82,8 @@ class OwnedValue(Struct, frozen=True):
 
         The ID includes a checksum, which reveals whether another tool has changed the value since.
         """
-        return f"{self.plain_id}-applied-{crc32(shown(self.name, self.value).encode()):08x}"
+        value = MASK if is_masked(self.name, self.value) else self.value
+        return f"{self.plain_id}-applied-{crc32(value.encode()):08x}"
 
     @property
     def plain_id(self) -> str:

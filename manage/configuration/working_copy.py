@@ -23,7 +23,7 @@ from manage.configuration.group_members import set_members
 from manage.configuration.id_index import NameIndex
 from manage.configuration.inherited_state import InheritedState
 from manage.configuration.legacy_options import upgrade_legacy_options
-from manage.configuration.masked_secrets import unmask
+from manage.configuration.masked_secrets import ObjectKey, object_key, unmask
 from manage.configuration.merge_options import merge
 from manage.configuration.property_synonyms import assigned_properties, update_synonyms
 from manage.configuration.raw_xml import put_raw
@@ -372,7 +372,7 @@ class WorkingCopy:
         if element.tag == "acl_role" and self.uses_legacy_acls:
             to_legacy_acl(element)
         if self.loading is None or self.loading.unmasks:
-            self.notices += unmask(element, self.root, self.base)
+            self.notices += unmask(element, self.previous_version)
         if previous is not None and not isinstance(thing, Properties) and not _is_alike(previous, element):
             raise LanguageError(
                 kind_of(element),
@@ -391,6 +391,19 @@ class WorkingCopy:
         if isinstance(thing, (Container, Bundle)):
             set_members(self, element, _members_of(thing))
         return element
+
+    def previous_version(self, element: Element) -> Element | None:
+        """Return the object that `element` redefines, even if this load or an earlier edit has removed it."""
+        key = object_key(element)
+        former = self.loading.former.get(key[1]) if self.loading is not None else None
+        versions = (each for each in (*self.find_all(key[1]), former) if each is not None and each is not element)
+        found = next((each for each in versions if object_key(each) == key), None)
+        return self.base_objects.get(key) if found is None else found
+
+    @cached_property
+    def base_objects(self) -> dict[ObjectKey, Element]:
+        """The objects of the original CIB, by `object_key`."""
+        return {object_key(each): each for each in objects_of(configuration_in(self.base))}
 
     def _context_without(self, previous: Element | None) -> Context:
         """Return a context for building an object's XML that may reuse the IDs of `previous`, the object being

@@ -172,7 +172,7 @@ def _keep_defaults(element: Element, previous: Element) -> None:
             if name not in element.attrib and previous.get(name) == "true":
                 element.set(name, "true")
     elif element.tag == "expression" and "type" not in element.attrib and previous.get("type") == "string":
-        if element.get("value") in (previous.get("value"), MASK):
+        if element.get("value") == previous.get("value") or MASK in element.get("value", ""):
             element.set("type", "string")
     elif element.tag == "rule" and "id-ref" not in element.attrib:
         operator = previous.get("boolean-op")

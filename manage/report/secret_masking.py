@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Iterable
 from contextlib import suppress
 
-from cib.access.masking import find_secrets
+from cib.access.masking import find_secrets, find_urls
 from cib.tree.xml import Element, MalformedXml, descendants, parse_xml, to_line, to_text
-from ipc.access.secret_masking import MASK, PATTERNS, embedded_secrets, is_secret, masked_text
+from ipc.access.secret_masking import MASK, PATTERNS, embedded_secrets, is_secret, masked_text, masked_urls
 from manage.common.secrets_in_lines import masked_line
 
 _TAG = re.compile(r"""(<!--.*?-->|<\w+(?:\s+[\w.-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*\s*/?>)""", re.DOTALL)
@@ -27,9 +27,13 @@ class Masking:
     A parameter is secret if its name matches a pattern from the user or from `PATTERNS`. In a
     pattern, both `*` and `.*` match any characters. Mask the CIBs first, because they provide the values to search for
     in other files.
+
+    Any URL may contain a token, so only its scheme and host remain. Set `keeps_urls` for a text that the user will load
+    again.
     """
 
-    def __init__(self, patterns: tuple[str, ...] = ()) -> None:
+    def __init__(self, patterns: tuple[str, ...] = (), *, keeps_urls: bool = False) -> None:
+        self._keeps_urls = keeps_urls
         self._patterns = tuple(each.replace(".*", "*").removesuffix(RAW) for each in (*PATTERNS, *patterns))
         self._raw = tuple(each.replace(".*", "*").removesuffix(RAW) for each in patterns if each.endswith(RAW))
         self._raw_values: set[str] = set()
@@ -75,6 +79,8 @@ class Masking:
             elif place.element.tag == "recipient" and place.attribute == "value":
                 self._recipients.add(value)
             place.write(masked)
+        for place in () if self._keeps_urls else find_urls(root):
+            place.write(masked_urls(place.value))
         if len(self._raw_values) > known:
             self._raw_expression = _any_of(self._raw_values)
         for element in descendants(root) if self._raw_values else ():
@@ -85,7 +91,8 @@ class Masking:
         """Return the text with the values in assignments such as `password=...` masked."""
         for recipient in sorted(self._recipients, key=len, reverse=True):  # An alert agent may have logged its URL.
             text = text.replace(recipient, MASK)
-        return masked_text(self.raw(text), self._patterns)
+        text = masked_text(self.raw(text), self._patterns)
+        return text if self._keeps_urls else masked_urls(text)
 
     def raw(self, text: str) -> str:
         """Return the text with the values of the `RAW` patterns masked."""

@@ -54,6 +54,7 @@ MEANINGS = {
     "monitors.missing": "An active resource has no enabled recurring monitor.",
     "configuration.ok": "The configuration is valid.",
     "configuration.diverged": "An edit of cib.xml is not applied, or a conflicting configuration was discarded.",
+    "configuration.mask": "The configuration contains `******` instead of a password or another secret.",
     "configuration.no-recovery-policy": "The optional recovery policy is not enabled. The check still passes.",
     "configuration.not-run": "The configuration was not checked, because of ACLs or the size of the cluster.",
     "configuration.report": "`crm verify` reports an error or a warning.",

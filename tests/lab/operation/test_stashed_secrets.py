@@ -43,6 +43,20 @@ def test_stashed_value_remains_only_in_the_documented_files(make_cluster: Cluste
     node.run(["crm", "-w", "resource", "secret", "d", "delete", "fake"])
 
 
+def test_no_tool_stores_a_mask(make_cluster: ClusterMaker) -> None:
+    node = make_cluster(2).lab["node2"]
+    node.run(["crm", "-w", "configure", "primitive", "d", "ocf:heartbeat:Dummy", "params", "fake=--token=real"])
+    for command in (
+        "crm_resource --force -r d -p fake -v '--token=******'",
+        "crm_attribute -n api_token -v '******'",
+        "cibadmin -Q | sed 's/=real/=******/' | cibadmin --force --replace --xml-pipe",
+        "crm configure show d | sed 's/primitive d/primitive e/' | crm -F configure load update -",
+    ):
+        done = node.run(["sh", "-c", command], check=False)
+        assert (done.returncode != 0, "is masked as ******" in done.stderr) == (True, True), done.stderr
+    assert "******" not in node.run(["cibadmin", "-Q"]).stdout
+
+
 def test_logs_and_reports_of_a_running_cluster_have_no_credential(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1).lab
     node, secret = lab["node1"], PASSWORD.decode()
@@ -57,6 +71,7 @@ def test_logs_and_reports_of_a_running_cluster_have_no_credential(make_cluster: 
     node.run(["crm", "-w", "configure", "load", "update", "-"], stdin=lines)
     node.run(["crm", "-w", "resource", "param", "d", "set", "fake", f"password={secret}"])
     node.run(["attrd_updater", "-n", "api_token", "-U", secret])
+    node.run(["attrd_updater", "-n", "check", "-U", f"curl https://example.invalid/ping/{secret}"])
     node.run(["attrd_updater", "-n", "origin", "-U", url])
     node.run(["crm_attribute", "-N", "node1", "-n", "password", "-v", secret])
     log = node.file("/var/log/ha-log")

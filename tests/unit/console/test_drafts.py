@@ -247,7 +247,7 @@ def test_a_draft_is_restored_from_its_browser_backup(tmp_path: Path, editor: Edi
     answer = other.browser.post("/drafts", data={"kept": unescape(kept[1])}, headers=HERE)
     told = other.sees(answer)
     assert '+ params password="******" pcmk_host_list=n1' in told.replace("- params", "+ params")
-    assert "The value of the secret password is no longer available: enter it again" in told
+    assert "Password is masked as ******, and a mask cannot be stored" in told
     other.follows("Edit")
     other.presses(SEE, params__password="typed-again")
     other.presses(APPLY)

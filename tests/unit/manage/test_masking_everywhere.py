@@ -210,9 +210,9 @@ def test_a_masked_version_is_restored_from_the_current_one(tmp_path):
     assert (recovered.omissions, to_canonical(recovered.copy.root)) == ([], to_canonical(root.find("configuration")))
 
 
-def test_a_description_may_contain_the_mask(tmp_path):
+def test_a_description_may_contain_asterisks(tmp_path):
     (path := tmp_path / "cib.xml").write_text(TWO_NODES)
-    assert "placeholder" not in run(path, f'configure primitive a Dummy description="password: {MASK}"').err
+    assert not run(path, "configure", f"#{MASK}", f'primitive a Dummy description="{MASK} Important {MASK}"').failed
     (tmp_path / "saved").write_text(run(path, "configure save -").out)
     assert not run(path, f"configure apply {tmp_path}/saved").failed
 

@@ -239,14 +239,14 @@ def test_a_remote_node_gets_no_vote(site: Site) -> None:
 
 @pytest.mark.parametrize("form", ["", "json"])
 def test_masked_passwords_keep_their_values_and_are_never_stored(site: Site, form: str) -> None:
-    sets = "params 2: rule #uname eq n1 passwd=hush1 params 1: passwd=hush2 fake=original"
+    sets = "params 2: rule #uname eq n1 passwd=hush1 params 1: passwd=hush2 meta note=original"
     assert "hush" not in site.changes(SITE.replace("params fake=1", sets)).out
     export = site.show(form)
     assert "hush" not in export
     site.matches(export)
     after = site.changes(export.replace("original", "edited")).cib
     assert parse_xml(after).xpath("//*[@name='passwd']/@value") == ["hush1", "hush2"]
-    assert "passwd of other is masked" in site.rejects(export.replace("db", "other"))
+    assert "'other': passwd is masked" in site.rejects(export.replace("db", "other"))
 
 
 @pytest.mark.parametrize(

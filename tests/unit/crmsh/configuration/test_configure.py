@@ -338,12 +338,12 @@ def test_preference_selects_the_masked_values(cib: Path) -> None:
 def test_loading_masked_show_output_preserves_secrets(cib: Path, tmp_path: Path) -> None:
     run(cib, "configure primitive p Dummy params passwd=geheim")
     text = tmp_path / "shown"
-    text.write_text(run(cib, "configure show").out.replace("primitive web Dummy", "primitive web Dummy passwd=******"))
+    text.write_text(run(cib, "configure show").out)
     for method in ("update", "replace", "push"):
         ran = run(cib, f"configure load {method} {text}")
         assert 'name="passwd" value="geheim"' in ran.cib
         assert "passwd of p was masked in the input and keeps its previous value" in ran.err
-        assert ("passwd is masked as ******" in ran.err) == (method == "update")  # Later loads change nothing.
+        assert not ran.failed
 
 
 def test_rejected_edit_is_saved_to_a_file(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

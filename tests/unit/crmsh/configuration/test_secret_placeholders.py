@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import cProfile
 import os
 from pathlib import Path
 
@@ -11,8 +12,11 @@ from cib.access.masking import without_secrets
 from cib.tree.xml import parse_xml, to_text
 from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import DraftedConfiguration
+from console.drafts.text_editing import replace_from_text, whole_text
 from console.drafts.validation import problems_of
 from manage.cib_backend import FileBackend
+from manage.configuration.load_files import parse_text
+from manage.configuration.load_objects import load_objects
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -77,34 +81,107 @@ def test_an_unmasked_export_keeps_its_values_in_another_cluster(cib, how, load):
 
 @pytest.mark.parametrize("load", LOADS)
 @pytest.mark.parametrize("how", MASKED_EXPORTS)
-@pytest.mark.parametrize("line", [TOKEN, WEBHOOK])
-def test_a_masked_token_or_url_is_rejected_in_another_cluster(cib, line, how, load):
+@pytest.mark.parametrize("line", [PASSWORD, TOKEN, WEBHOOK, 'primitive app Dummy description="password: Hush5"'])
+def test_a_mask_is_rejected_in_another_cluster_even_with_force(cib, line, how, load):
     run(cib, f"configure {line}")
     file = export(cib, how)
     cib.write_text(TWO_NODES)
-    ran = run(cib, f"configure {load} {file}")
+    ran = run(cib, f"configure {load} {file}", force=True)
     assert (ran.failed, ran.cib) == (True, TWO_NODES)
-    assert "is masked as ******, and the cluster has no previous value" in ran.err
+    assert "is masked as ******" in ran.err
 
 
-def test_force_restores_the_services_of_an_export_with_a_masked_url(cib):
-    run(cib, "configure primitive app Dummy", f"configure {WEBHOOK}")
+def edited_export(cib: Path, old: str, new: str) -> Path:
     file = export(cib, "show")
-    cib.write_text(TWO_NODES)
-    ran = run(cib, f"configure load replace {file}", force=True)
-    assert 'id="app"' in ran.cib
-    assert "recipient is masked as ******" in ran.err
+    assert old in file.read_text()
+    file.write_text(file.read_text().replace(old, new))
+    return file
 
 
-@pytest.mark.parametrize("method", ["update", "replace", "push"])
-@pytest.mark.parametrize("how", ["show", "report"])
-def test_a_masked_password_is_loaded_with_a_warning_and_can_be_set_afterwards(cib, how, method):
-    run(cib, f"configure {PASSWORD}")
-    file = export(cib, how)
-    cib.write_text(TWO_NODES)
-    ran = run(cib, f"configure load {method} {file}", "resource secret app set passwd Hush1")
-    assert (ran.failed, "******" in ran.cib) == (False, False)
-    assert any(line.startswith("WARNING") and "passwd is masked" in line for line in ran.err.splitlines())
+@pytest.mark.parametrize("load", LOADS)
+@pytest.mark.parametrize(("old", "new"), [("primitive app", "primitive shop"), ("passwd=", "password=")])
+def test_a_mask_under_another_id_or_name_is_rejected(cib, load, old, new):
+    before = run(cib, f"configure {PASSWORD}").cib
+    ran = run(cib, f"configure {load} {edited_export(cib, old, new)}", force=True)
+    assert (ran.failed, ran.cib) == (True, before)
+
+
+SERVER = 'primitive app Dummy params fake="--token=Hush1 --workers=4"'
+
+
+@pytest.mark.parametrize("load", LOADS)
+def test_the_visible_part_of_a_masked_value_is_compared_and_loaded(cib, load):
+    run(cib, f"configure {SERVER}")
+    file = export(cib, "show")
+    run(cib, "resource param app set fake '--token=Hush2 --workers=400'")
+    assert run(cib, f"configure apply --check {file}").out.splitlines()[-1] == "changed"
+    assert 'value="--token=Hush2 --workers=4"' in run(cib, f"configure {load} {file}").cib
+
+
+@pytest.mark.parametrize("new", ["--password=******", "--tokn=******", "--token=******x"])
+def test_a_mask_that_follows_other_text_is_rejected(cib, new):
+    before = run(cib, f"configure {SERVER}").cib
+    ran = run(cib, f"configure load update {edited_export(cib, '--token=******', new)}", force=True)
+    assert (ran.failed, ran.cib) == (True, before)
+
+
+HOOKS = "alert hook /bin/true to https://h.example/Hush1 meta timeout=5s to https://h.example/Hush2 meta timeout=9s"
+PER_NODE = (
+    "primitive app Dummy params 2: rule #uname eq alpha passwd=Hush1 params 1: rule #uname eq beta passwd=Hush2 "
+    "op monitor interval=7s"
+)
+
+
+@pytest.mark.parametrize("load", LOADS)
+@pytest.mark.parametrize("how", MASKED_EXPORTS)
+def test_unedited_masks_that_look_alike_keep_their_values(cib, how, load):
+    run(cib, "configure", HOOKS, PER_NODE)
+    before = run(cib, "configure save app hook -").out
+    assert not run(cib, f"configure {load} {export(cib, how)}").failed
+    assert run(cib, "configure save app hook -").out == before
+
+
+def test_masks_that_look_alike_allow_an_edit_elsewhere_in_their_object(cib):
+    run(cib, f"configure {PER_NODE}")
+    before = run(cib, "configure save -").out
+    assert not run(cib, f"configure load update {edited_export(cib, '=7s', '=8s')}").failed
+    assert run(cib, "configure save -").out == before.replace("=7s", "=8s")
+
+
+@pytest.mark.parametrize("load", LOADS)
+@pytest.mark.parametrize(("line", "one", "other"), [(HOOKS, "=5s", "=9s"), (PER_NODE, "eq alpha", "eq beta")])
+def test_exchanged_masks_that_look_alike_are_rejected(cib, load, line, one, other):
+    before = run(cib, f"configure {line}").cib
+    file = export(cib, "show")
+    file.write_text(file.read_text().replace(one, "\0").replace(other, one).replace("\0", other))
+    ran = run(cib, f"configure {load} {file}", force=True)
+    assert (ran.failed, ran.cib) == (True, before)
+
+
+@pytest.mark.parametrize("load", LOADS)
+def test_a_configuration_with_old_masks_is_reported_and_still_loads(cib, load):
+    run(cib, "configure", "# password: Hush1", PASSWORD, WEBHOOK)
+    cib.write_text(export(cib, "report").read_text())
+    ran = run(cib, f"configure {load} {export(cib, 'show')}", "configure rename app shop", "configure group all shop")
+    assert (ran.failed, ran.cib.count("******")) == (False, 3)
+    health = " ".join(run(cib, "cluster health").out.split())
+    for text in ("passwd of shop contains the mask", "recipient of hook contains", "'crm configure edit shop'"):
+        assert text in health
+
+
+def test_the_work_to_restore_masks_is_linear(cib):
+    def calls(count):
+        lines = (f"# password: c{n}\nprimitive r{n} Dummy params passwd=p{n}\n" for n in range(count))
+        copy = WorkingCopy.from_bytes(TWO_NODES.encode())
+        replace_from_text(copy, "".join(lines))
+        copy = WorkingCopy(copy.cib)
+        entries = parse_text(whole_text(copy), "shown")
+        with cProfile.Profile() as profile:
+            load_objects(copy, [each.thing for each in entries], "replace", [each.remarks for each in entries])
+        assert "******" not in copy.text
+        return sum(each.callcount for each in profile.getstats())
+
+    assert calls(200) < 4.5 * calls(50)
 
 
 def on_cluster(cib, *lines, force=False):

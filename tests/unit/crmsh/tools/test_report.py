@@ -234,6 +234,15 @@ def test_masking_does_not_change_the_scheduler_result(tmp_path: Path) -> None:
     assert plans(size=2) == ["restart db on n1"]
 
 
+def test_a_masked_url_causes_no_restart_in_a_replay(tmp_path: Path) -> None:
+    given = {"passwd": SECRET, "size": "http://localhost/status"}
+    digests = {"digest": operation_digest(given, 0), "secure": secure_digest(given, 0, ["passwd"])}
+    document = ONE_RESOURCE.format(version=FEATURE_SET, secret=SECRET, size=given["size"], **digests).encode()
+    (path := tmp_path / "pe-input-0").write_bytes(Masking().document(document))
+    assert b"http://localhost/******" in path.read_bytes()
+    assert SchedulerReplay(saved_input(path, "n1")).planned_actions() == []
+
+
 def test_report_for_crmsh_history_is_readable_by_both_shells(cib: Path, tmp_path: Path) -> None:
     node = PastNode(tmp_path / "log/ha-log", tmp_path / "state/pengine", HERE)
     node.decided(0, TWO_NODES)
