@@ -15,27 +15,28 @@ SUSPECT_PATTERNS = ("*key*", "*token*", "*credential*")
 """Further names that are often harmless. They are masked only in the audit log and for remote nodes."""
 _SETTING = re.compile(r"(?<![\w-])-{0,2}([\w-]{1,64})=[^\s,]")
 _WORD = r"""(?:"[^"]{1,256}"|'[^']{1,256}'|[^\s"']+)"""
-_NAMELESS = re.compile(
-    "|".join(
-        f"({before}){secret}"
-        for before, secret in (
-            (r"(?<![\w-])pass=", r"""[^\s,"']+"""),  # this and the next pattern are for mount.cifs(8)
-            (r"(?<![\w-])user(?:name)?=[^\s,%]{1,128}%", r"""[^\s,"']+"""),
-            (r";\s{0,4}(?i:pwd)=", r"""[^\s;"']+"""),  # an ODBC connection string
-            (r"\bBearer +", r"""[^\s,"']+"""),
-            # A password may contain "@" and "/". Digits before a "/" are a port.
-            (r"://[^\s/:@\[]{0,128}:", r'(?!\d{1,5}/)(?:(?!://)[^\s"]){1,256}(?=@)'),
-            (r"://[^\s/:@]{0,128}:", r"[^\s/@]{1,256}(?=@)"),
-            (r"(?<![\w-])--passw(?:or)?d +(?!-)", _WORD),
-            (r"\b(?:mysql|mariadb)[\w-]{0,16} (?:[^|;&\n]{0,256}? )?-p", _WORD),
-            (r"\bredis-cli (?:[^|;&\n]{0,256}? )?-a +", _WORD),
-            (r"\bipmitool (?:[^|;&\n]{0,256}? )?-P *", _WORD),
-            (r"\bsshpass -p *", _WORD),
-            (r"\bcurl (?:[^|;&\n]{0,256}? )?(?:-u|--user) *[^\s:]{1,128}:", _WORD),
-        )
+_NAMELESS = "|".join(
+    f"({before}){secret}"
+    for before, secret in (
+        (r"(?<![\w-])pass=", r"""[^\s,"']+"""),  # this and the next pattern are for mount.cifs(8)
+        (r"(?<![\w-])user(?:name)?=[^\s,%]{1,128}%", r"""[^\s,"']+"""),
+        (r";\s{0,4}(?i:pwd)=", r"""[^\s;"']+"""),  # an ODBC connection string
+        (r"\bBearer +", r"""[^\s,"']+"""),
+        # A password may contain "@" and "/". Digits before a "/" are a port.
+        (r"://[^\s/:@\[]{0,128}:", r'(?!\d{1,5}/)(?:(?!://)[^\s"]){1,256}(?=@)'),
+        (r"://[^\s/:@]{0,128}:", r"[^\s/@]{1,256}(?=@)"),
+        (r"(?<![\w-])--passw(?:or)?d +(?!-)", _WORD),
+        (r"\b(?:mysql|mariadb)[\w-]{0,16} (?:[^|;&\n]{0,256}? )?-p", _WORD),
+        (r"\bredis-cli (?:[^|;&\n]{0,256}? )?-a +", _WORD),
+        (r"\bipmitool (?:[^|;&\n]{0,256}? )?-P *", _WORD),
+        (r"\bsshpass -p *", _WORD),
+        (r"\bcurl (?:[^|;&\n]{0,256}? )?(?:-u|--user) *[^\s:]{1,128}:", _WORD),
     )
 )
-"""Matches passwords that `PATTERNS` does not cover: in mount options, URLs and common commands."""
+"""Matches passwords that `PATTERNS` does not cover: in mount options, URLs and common commands.
+
+It is compiled on first use, because short commands import this module.
+"""
 _URL = re.compile(r"(\w[\w+.-]{0,31}://)(?:([^/?#]*)@)?([^/?#;]*)(.*)", re.DOTALL)
 _NAMED = (
     r"(?<![\w-])(?P<dashes>-{0,2})(?P<name>[\w-]{1,64})"
@@ -64,7 +65,7 @@ def is_masked(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> bo
     if is_secret(name, patterns):
         return True
     named = (is_secret(found[1], patterns) for found in _SETTING.finditer(value))
-    return bool(patterns) and (any(named) or _NAMELESS.search(value) is not None)
+    return bool(patterns) and (any(named) or re.search(_NAMELESS, value) is not None)
 
 
 def shown(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> str:
@@ -119,7 +120,7 @@ def _secret_parts(value: str, patterns: tuple[str, ...]) -> list[tuple[int, int]
     """
     if not patterns:
         return []
-    nameless = list(_NAMELESS.finditer(value))
+    nameless = list(re.finditer(_NAMELESS, value))
     named = [
         found
         for found in re.finditer(_NAMED, value)
@@ -168,7 +169,7 @@ def _end_of_secret(value: str, label: int, start: int) -> int:
 def masked_text(text: str, patterns: tuple[str, ...] = PATTERNS) -> str:
     """Return the text with secrets masked, such as those in `password=x` and `ftp://user:x@host`."""
     named = _assignments(patterns).sub(rf"\g<1>{MASK}", text)
-    return _NAMELESS.sub(lambda found: f"{found[found.lastindex or 0]}{MASK}", named)
+    return re.sub(_NAMELESS, lambda found: f"{found[found.lastindex or 0]}{MASK}", named)
 
 
 def masked_url(url: str) -> str | None:
@@ -193,7 +194,7 @@ def masked_urls(text: str) -> str:
 
 def embedded_secrets(text: str, patterns: tuple[str, ...] = PATTERNS) -> list[str]:
     """Return the parts of a text that `masked_text` replaces, without their quotes."""
-    matches = (*_assignments(patterns).finditer(text), *_NAMELESS.finditer(text))
+    matches = (*_assignments(patterns).finditer(text), *re.finditer(_NAMELESS, text))
     return [text[found.end(found.lastindex or 0) : found.end()].strip("\"'") for found in matches]
 
 
