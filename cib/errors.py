@@ -111,6 +111,22 @@ class NoQuorumError(CibError):
     rc = exit_codes.QUORUM
 
 
+class PeerNotFencedError(NoQuorumError):
+    """The configuration may not be written until the lost node of a pair is fenced or back."""
+
+    def __init__(self, peer: str) -> None:
+        super().__init__(f"cannot change the configuration: {unfenced_peer_advice(peer)}")
+
+
+def unfenced_peer_advice(peer: str) -> str:
+    """Return why a lone node acknowledges no configuration change, and what the administrator can do."""
+    return (
+        f"{peer} is unreachable and has not been fenced, so it could continue without the change. Wait until {peer} "
+        "is fenced or back. To repair a fence device, force the change with 'crm -F' or 'cibadmin --force'. Only if "
+        f"you have verified that {peer} is powered off, run 'stonith_admin --confirm={peer}'"
+    )
+
+
 class NotKeptError(CibError):
     """The change was applied but did not reach enough disks in time, so a crash may lose it."""
 

@@ -8,6 +8,7 @@ docs/design/cib.md describes the protocol and its safety argument. The rules are
   document has matched the DC's.
 - A configuration change is acknowledged when enough nodes have stored it under the DC's term. A status update is
   acknowledged immediately.
+- The lone node of a pair holds configuration changes until its peer is fenced or back.
 - A write is reported as rejected only if no earlier DC can have applied it.
 - Every replica records which writes its document contains, so that none is applied twice.
 - A diverged document is saved as a conflicting copy, never discarded.
@@ -20,7 +21,7 @@ from typing import assert_never
 import msgspec
 
 from cib.document import Document
-from cib.errors import OldDataError, ParseError, PatchError
+from cib.errors import OldDataError, ParseError, PatchError, PeerNotFencedError, unfenced_peer_advice
 from cib.operations import Validator
 from cib.replica_messages import (
     Announce,
@@ -181,6 +182,9 @@ class Replica:
         If this node is not the DC, `assumed` supplies the DC's quorum and membership information.
         """
         role = self._role if self._role.role == "dc" else assumed
+        if role.unfenced_peer:
+            # A real write would wait for the fencing, so the dry run shows its result after that.
+            role = msgspec.structs.replace(role, config_writes=True, unfenced_peer="")
         return WriteConditions(self.document.to_compact_bytes(), self.point, role, self._settings, self.disk_failure)
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
@@ -563,9 +567,17 @@ class Replica:
         return effects if deadline is None else [*effects, SetTimer(DEADLINE_TIMER, deadline)]
 
     def _unanswered(self, waiting: PendingWrite) -> WriteDone:
-        seconds = self._settings.deadline_ms // 1000
-        why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "no DC was elected"
-        text = f"{why} within {seconds} s; {_NOT_KNOWN}"
+        """Return the result of a write that has timed out. It is a rejection only if no DC can apply the write."""
+        seconds, peer = self._settings.deadline_ms // 1000, self._role.unfenced_peer
+        was_held = self._sequencer is not None and self._sequencer.drop_held(waiting.forward.id)
+        if was_held and not waiting.in_doubt:
+            error = PeerNotFencedError(peer)
+            return WriteDone(waiting.client_id, Outcome(self._holding.version, error.rc, error.text))
+        if peer:
+            text = f"the change was not acknowledged within {seconds} s; {_NOT_KNOWN}. {unfenced_peer_advice(peer)}"
+        else:
+            why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "no DC was elected"
+            text = f"{why} within {seconds} s; {_NOT_KNOWN}"
         return WriteDone(waiting.client_id, Outcome(self._holding.version, exit_codes.TIMEOUT, text))
 
 

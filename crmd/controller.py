@@ -608,6 +608,7 @@ class Controller:
                 member.local_replica.role(RoleChanged("none"), now)
                 member.clients.no_dc()
                 self._flush_outbox()
+                member.lost_peer.join_begins(set(membership.names) - {self._me})
                 follower.answer_offer(member.is_leaving, now)
             case FsaAction.SERVE:
                 follower.serve(quorate=membership.quorum.quorate)

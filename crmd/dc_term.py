@@ -126,6 +126,8 @@ class DcTerm:
         """Effects taken from the DC's outbox but not yet performed."""
         self._told_voters: tuple[tuple[str, ...], tuple[str, ...]] | None = None
         """The recipients and contents of the last voter list that was broadcast."""
+        self._unfenced_peer = ""
+        """The lost peer that the replica was last notified of."""
         self._incarnation = Member(self._me, member.membership.generations[self._me])
         self.coordinator = self._new_coordinator(settings)
 
@@ -297,7 +299,10 @@ class DcTerm:
         votes = self._cib.voters
         told = sum(name in votes for name in dc.answered)
         confirmed_in = self._member.local_replica.point.stamp.view
-        role = dc_role(dc.term, members, votes, self._membership.quorum, told=told, confirmed_in=confirmed_in)
+        self._member.lost_peer.join_begins(set(dc.answered).intersection(self._membership.names) - {self._me})
+        peer = self._unfenced_peer = self._member.lost_peer.unfenced()
+        quorum = self._membership.quorum
+        role = dc_role(dc.term, members, votes, quorum, told=told, confirmed_in=confirmed_in, unfenced_peer=peer)
         self._member.local_replica.role(role, now)
 
     # Events
@@ -405,6 +410,9 @@ class DcTerm:
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
         """Run the DC's next steps and serve the queued client requests, as far as the controller's state allows."""
         dc, nodes, fencing = self.coordinator, self._membership.draining, self._cib.options().stonith_enabled
+        self._member.lost_peer.review(dc.execution.fencings.fenced)
+        if self._member.lost_peer.unfenced() != self._unfenced_peer:
+            dc.take_role()
         if not blocks_scheduling(nodes, state, fencing=fencing) or dc.must_stop:
             dc.advance(state, now, emptying=bool(nodes) and not fencing)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):

@@ -285,7 +285,14 @@ class LocalReplica:
 
 
 def dc_role(
-    term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int, confirmed_in: int = 0
+    term: Term,
+    members: tuple[str, ...],
+    votes: tuple[str, ...],
+    quorum: Quorum,
+    *,
+    told: int,
+    confirmed_in: int = 0,
+    unfenced_peer: str = "",
 ) -> RoleChanged:
     """Return the event that notifies the local CIB replica that this node is the DC.
 
@@ -295,10 +302,12 @@ def dc_role(
     acknowledged change.
 
     `confirmed_in` is the sequence number of the membership in which a DC last accepted the chosen CIB as authoritative.
+    Changes that would be allowed wait while there is an `unfenced_peer` (see `crmd.member.lost_peer`).
     """
     majority = quorum.basis == "majority"
     taking_part = sum(name in votes for name in members)
     enough = 2 * told > len(votes) if majority else quorum.votes <= max(1, min(told, taking_part))
+    may_write = quorum.allows_writes(confirmed_in) and enough
     return RoleChanged(
         "dc",
         term.dc,
@@ -308,7 +317,8 @@ def dc_role(
         votes,
         quorum.quorate,
         majority,
-        quorum.allows_writes(confirmed_in) and enough,
+        config_writes=may_write and not unfenced_peer,
+        unfenced_peer=unfenced_peer if may_write else "",
     )
 
 

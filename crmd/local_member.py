@@ -40,6 +40,7 @@ from crmd.member.ha_cf_changes import LocalFiles
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
 from crmd.member.local_resource_stop import LEAVE_TIMER, LOCAL_STOP_TIMER
+from crmd.member.lost_peer import LostPeer
 from crmd.member.membership import KnownMembership, describe_view
 from crmd.member.reachability_probes import PING_TIMER, Pings
 from crmd.member.remote_connections import LINK_BEAT_TIMER, Connections
@@ -154,6 +155,7 @@ class LocalMember:
         self.started = now
         self.cib = cib = CibView(replica, settings.zone)
         self.membership = membership = KnownMembership()
+        self.lost_peer = LostPeer(cib, membership)
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
@@ -195,6 +197,7 @@ class LocalMember:
         for node in self.local_fencer.lost_remotes:
             for asker in filter(None, (self.follower.term.dc, self._me)):
                 self.pings.keep_pinging(node, self.cib.remote_nodes()[node].address, asker, now)
+        self.lost_peer.review({})
         self.private.advance(now)
         self.clients.advance(now)
 

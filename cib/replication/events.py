@@ -51,6 +51,11 @@ class RoleChanged(msgspec.Struct, frozen=True, tag=True):
     """
     config_writes: bool = False
     """Whether configuration may be written without force."""
+    unfenced_peer: str = ""
+    """The lost node of a pair, if `config_writes` is false only because that node is not fenced yet.
+
+    Configuration changes then wait instead of being rejected.
+    """
 
 
 class ClientWrite(msgspec.Struct, frozen=True, tag=True):

@@ -10,7 +10,7 @@ import msgspec
 from cib.access.acls import Subject
 from cib.configuration import voters
 from cib.document import Document
-from cib.errors import CibError, InvalidRequestError, NoQuorumError, NotKeptError
+from cib.errors import CibError, InvalidRequestError, NoQuorumError, NotKeptError, PeerNotFencedError
 from cib.operations import Origin, perform, seal
 from cib.patches.from_undo_journal import modification
 from cib.patches.patch import Change, Create, Patch
@@ -124,6 +124,9 @@ class Batch:
             self._voters = listed
         was_so = document.version == before and not forward.at_once and not is_status_only(forward)
         # The state that a no-op write found may not be durable yet, so it waits like the write that produced it.
+        if was_so and self._role.unfenced_peer and not forward.force:
+            document.undo_to(mark)
+            raise PeerNotFencedError(self._role.unfenced_peer)
         waits = (
             was_so and self._role.config_writes and is_write_quorum(set(self._role.members), self._role, self._voters)
         )
@@ -155,7 +158,7 @@ class Batch:
         """Record that a write was applied to the document."""
         intent = _intent_of(forward) if configuration and not was_so else None
         settled = Settled(forward.id, forward.floor, self._holding.version, configuration, results, intent)
-        self._accepted.append(AcceptedWrite(settled, forward.force, was_so))
+        self._accepted.append(AcceptedWrite(settled, forward.force or skips_hold(forward, self._role), was_so))
 
     def _validate(self, document: Document) -> tuple[Report, ...]:
         """Return the configuration's validation errors. The usual, valid case is checked incrementally."""
@@ -175,8 +178,10 @@ class Batch:
 
         Also reject one that adds or removes more than one voting node.
         """
-        if forward.force:
+        if forward.force or skips_hold(forward, self._role):
             return
+        if self._role.unfenced_peer:
+            raise PeerNotFencedError(self._role.unfenced_peer)
         if not self._role.config_writes:
             why = (
                 "the partition has no quorum"
@@ -237,6 +242,14 @@ def _too_large(size: int, limit: int) -> CibError:
         f"the configuration would have {size} bytes, which exceeds the limit of {limit}. To raise the "
         f"limit, set {CONFIGURATION_VARIABLE} in the daemons' environment on all nodes"
     )
+
+
+def skips_hold(forward: Forward, role: RoleChanged) -> bool:
+    """Return whether a write is treated as forced while other writes wait for the fencing of the peer.
+
+    This includes the controller's own writes, because the scheduler waits for them before it requests the fencing.
+    """
+    return bool(role.unfenced_peer) and (forward.force or forward.at_once)
 
 
 def is_status_only(forward: Forward) -> bool:

@@ -12,7 +12,7 @@ import msgspec
 from cib.access.acls import Subject
 from cib.access.validation_error_filter import filter_error
 from cib.configuration import voters
-from cib.errors import CibError, InvalidRequestError, NotKeptError, SchemaError
+from cib.errors import CibError, InvalidRequestError, NotKeptError, PeerNotFencedError, SchemaError
 from cib.operations import refuse_errors, seal
 from cib.replica_messages import (
     Announce,
@@ -32,10 +32,11 @@ from cib.replication.disk_write_scheduler import Persister
 from cib.replication.events import TIMER_PREFIX, Changed, Committed, Effect, RoleChanged, SendTo
 from cib.replication.replica_state import ReplicaSettings, ReplicaState
 from cib.replication.version_history import Stamp, WriteId, confirm
-from cib.replication.write_batch import Batch, NeedsBackgroundValidation, is_status_only, origin_of
+from cib.replication.write_batch import Batch, NeedsBackgroundValidation, is_status_only, origin_of, skips_hold
 from cib.tree.elements import Attributes, attributes_of
 from cib.tree.size_limit import SizeLimit
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.log.record import Note
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
 
@@ -72,6 +73,8 @@ class Sequencer:
         self._persister = persister
         self._role = role
         self._queue: dict[WriteId, Forward] = {}
+        self._held: dict[WriteId, Forward] = {}
+        """The configuration writes that are not applied until `RoleChanged.unfenced_peer` is fenced."""
         self._gathering = False
         self._grouping = False
         """Whether new configuration changes are held for a group commit while earlier ones are being stored."""
@@ -101,12 +104,13 @@ class Sequencer:
         newcomers = tuple(name for name in role.members if name not in self._role.members)
         gains_writes = role.config_writes and not self._role.config_writes
         self._role = role
+        released = self._release_held(now)
         if gains_writes:
             self._acknowledgements.clear_stored()
             effects = self._confirm()
             self._note_own_disk()
-            return [*effects, *self._announce(self._others()), *self._acknowledge(now)]
-        return [*(self._announce(newcomers) if newcomers else []), *self._acknowledge(now)]
+            return [*effects, *self._announce(self._others()), *self._acknowledge(now), *released]
+        return [*(self._announce(newcomers) if newcomers else []), *self._acknowledge(now), *released]
 
     def _confirm(self) -> list[Effect]:
         """Record in the CIB history that this DC accepts the newest configuration version as authoritative.
@@ -142,7 +146,7 @@ class Sequencer:
             return answers
         settled = self._holding.find(forward.id)
         if settled is not None:
-            return self._answer_again(settled, now)
+            return self._answer_again(settled, now, forced=skips_hold(forward, self._role))
         if self._holding.ledger.is_obsolete(forward.id) or forward.id in self._queue or self._examines(forward.id):
             return []
         if len(self._queue) >= QUEUE_MAX:
@@ -171,10 +175,10 @@ class Sequencer:
         self._gathering = True
         return [SetTimer(GATHER_TIMER, now)]
 
-    def _answer_again(self, settled: Settled, now: Milliseconds) -> list[Effect]:
+    def _answer_again(self, settled: Settled, now: Milliseconds, *, forced: bool) -> list[Effect]:
         if not settled.configuration:
             return [self._decide(settled, kept_on=0)]
-        self._acknowledgements.wait(settled, forced=False)
+        self._acknowledgements.wait(settled, forced=forced)
         return self._acknowledge(now)
 
     def gathered(self, now: Milliseconds) -> list[Effect]:
@@ -208,9 +212,33 @@ class Sequencer:
                 effects.append(self._begin_examination(batch, forward))
             except CibError as error:
                 cost += self._holding.parts.size // BYTES_PER_COST
-                effects.append(self._refuse(write, error))
+                effects.append(self._hold_or_refuse(forward, error))
         effects += self._publish(batch, now)
         return [*effects, *self._acknowledge(now)]
+
+    # Writes that wait for the fencing of the peer
+
+    def _hold_or_refuse(self, forward: Forward, error: CibError) -> Effect:
+        """Hold a write that failed only because the peer is not fenced yet, and reject any other.
+
+        A write from a non-voting member is not held, because this node cannot drop it when its client times out.
+        """
+        if not isinstance(error, PeerNotFencedError) or forward.id.node != self._settings.node:
+            return self._refuse(forward.id, error)
+        self._held[forward.id] = forward
+        return Note("info", "cib.held", f"a configuration change waits until {self._role.unfenced_peer} is fenced")
+
+    def _release_held(self, now: Milliseconds) -> list[Effect]:
+        """Queue the held writes again, in their original order, unless the peer is still not fenced."""
+        if self._role.unfenced_peer or not self._held:
+            return []
+        self._queue = self._held | self._queue
+        self._held = {}
+        return self._gather(now)
+
+    def drop_held(self, write: WriteId) -> bool:
+        """Discard a held write, so that this DC never applies it. Return whether the write was held."""
+        return self._held.pop(write, None) is not None
 
     # large configurations
 
@@ -231,7 +259,7 @@ class Sequencer:
         try:
             changed = batch.preview(forward)
         except CibError as error:
-            return self._refuse(forward.id, error)
+            return self._hold_or_refuse(forward, error)
         token = self._holding.next_token()
         self._examination = _Examination(token, forward, self._holding.version.configuration)
         return Examine(token, changed)
@@ -274,7 +302,7 @@ class Sequencer:
         try:
             batch.install_copy(forward, result.tried, examination.attributes)
         except CibError as error:
-            return [self._refuse(forward.id, error)]
+            return [self._hold_or_refuse(forward, error)]
         return self._publish(batch, now)
 
     def examined(self, result: Examined, now: Milliseconds) -> list[Effect]:
@@ -300,7 +328,7 @@ class Sequencer:
         try:
             batch.apply(forward)
         except CibError as error:
-            return [self._refuse(forward.id, error)]
+            return [self._hold_or_refuse(forward, error)]
         self._holding.parts.mark_valid()
         return self._publish(batch, now)
 

@@ -39,6 +39,8 @@ class QuorumCore:
         self._view: View | None = None
         self._partners: set[str] = set()
         """The voters that shared a quorate view with this incarnation and have not excluded it since."""
+        self._partners_since = 0
+        """The view in which the newest partner was met. A CIB from before that view may lack the partner's changes."""
         self._goes_on = False
         """Whether this node has been allowed to run without its peer. This lasts until both share a view again."""
         self._left_behind = False
@@ -105,6 +107,8 @@ class QuorumCore:
         if not self._absent_voters(view):
             self._complete = True
         if self._has_majority(view):
+            if not self._partners.issuperset(self._other_voters(view)):
+                self._partners_since = view.number
             self._partners.update(self._other_voters(view))
             self._goes_on = self._left_behind = False
             self._resume_ms = 0
@@ -146,7 +150,9 @@ class QuorumCore:
         self._goes_on = True
         survives = absent[0] in self._partners
         basis: QuorumBasis = "two_node" if survives else "alone"
-        return Quorum(True, basis, votes, expected, config_writes=survives, undisputed=known.vote == "given")
+        since = self._partners_since if survives else 0
+        is_chosen = known.vote == "given"
+        return Quorum(True, basis, votes, expected, config_writes=survives, undisputed=is_chosen, history_since=since)
 
     def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Evidence) -> str:
         """Return the reason why this node may not continue without its peer, or an empty string if it may."""

@@ -71,9 +71,7 @@ class ConcurrentClients:
             reached["writes at the same time"] += write.asked < answered
             answered = max(answered, write.answered)
             if write.alone and write.entry not in end:
-                how = (
-                    f"{'with' if scenario.fencing else 'without'} fencing, {scenario.third_party or 'nothing'} between"
-                )
+                how = f"without fencing, {scenario.third_party or 'nothing'} between"
                 reached[f"writes that two nodes kept aside ({how})"] += 1
         reached["reads"] += len(self._reads)
         reached["reads of what did not last"] += sum(read.found != end[: len(read.found)] for read in self._reads)
@@ -120,7 +118,7 @@ class ConcurrentClients:
             # A minority also accepts a write that changes nothing, but that reply gives no guarantee.
             if reply.kept_on or 2 * reply.members > nodes:
                 write.outcome, write.found = "acknowledged", _entries(b"".join(reply.results[-1:]))
-                write.alone = 2 * reply.members == nodes
+                write.alone = 2 * reply.members == nodes and not self._cluster.invariants.cib.is_fenced_pair
         elif isinstance(reply, Failed) and reply.rc != exit_codes.TIMEOUT:
             write.outcome = "refused"
         said = reply.text if isinstance(reply, Failed) else write.found[-2:]

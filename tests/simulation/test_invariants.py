@@ -141,7 +141,7 @@ def test_acknowledging_more_copies_than_exist_violates_durability() -> None:
 
 
 def test_only_changes_without_a_majority_may_end_in_a_conflicting_copy() -> None:
-    cib = watched(nodes=BOTH.names).cib
+    cib = watched(fencing=False, nodes=BOTH.names).cib
     cib.acknowledged("mark-1", kept_on=1, disks=1, all_served=False)
     cib.kept_aside(b'<nvpair id="mark-1"/>')
     cib.agreed("n1", set(), BOTH.names)
@@ -149,6 +149,14 @@ def test_only_changes_without_a_majority_may_end_in_a_conflicting_copy() -> None
     cib.kept_aside(b'<nvpair id="mark-2"/>')
     with pytest.raises(InvariantBroken, match=r"invariant durability .* mark-2"):
         cib.agreed("n1", {"mark-1"}, BOTH.names)
+
+
+def test_a_change_that_a_pair_with_fencing_loses_violates_durability() -> None:
+    cib = watched(nodes=BOTH.names).cib
+    cib.acknowledged("mark-1", kept_on=1, disks=1, all_served=False)
+    cib.kept_aside(b'<nvpair id="mark-1"/>')
+    with pytest.raises(InvariantBroken, match=r"invariant durability .* mark-1"):
+        cib.agreed("n1", set(), BOTH.names)
 
 
 def test_a_view_without_a_members_vote_violates_replica_agreement() -> None:

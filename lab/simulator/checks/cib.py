@@ -119,8 +119,8 @@ class CibWatch(Watch):
     def agreed(self, node: str, marks: set[str], view_names: tuple[str, ...]) -> None:
         """Check that a DC with a majority has every acknowledged change.
 
-        Any two majorities share a member. The nodes of a partitioned two-node cluster may diverge, and the changes of
-        one side must then be in a conflicting copy.
+        Any two majorities share a member. Without fencing, the nodes of a partitioned two-node cluster may diverge, and
+        the changes of one side must then be in a conflicting copy.
         """
         everybody = len(view_names) == len(self.scenario.nodes)
         majority = 2 * len(view_names) > len(self.scenario.nodes)
@@ -139,7 +139,12 @@ class CibWatch(Watch):
         conf = self.scenario.corosync
         if 2 * acknowledged.kept_on > len(self.scenario.nodes) or (conf is not None and not conf.two_node):
             return False
-        return self.is_kept_aside(mark)
+        return not self.is_fenced_pair and self.is_kept_aside(mark)
+
+    @property
+    def is_fenced_pair(self) -> bool:
+        """Whether the cluster has two nodes and fencing, so that even a change that one node acknowledges must last."""
+        return self.scenario.fencing and len(self.scenario.nodes) == 2
 
     def is_kept_aside(self, mark: str) -> bool:
         """Return whether any conflicting copy of the CIB contains an element with this id."""

@@ -32,7 +32,7 @@ class Write:
     found: Entries = ()
     """The list after the write, according to the reply. It is empty if the DC recovered the write from disk."""
     alone: bool = False
-    """Whether only half of the nodes acknowledged the write."""
+    """Whether only half of the nodes acknowledged the write, so that it may end in a conflicting copy."""
 
 
 @dataclass(frozen=True)

@@ -78,7 +78,7 @@ def test_the_survivor_of_two_keeps_the_quorum_that_it_had_with_the_other() -> No
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
     quorum.installed(view(2, "a"), ())
-    assert now(quorum) == Quorum(True, "two_node", 1, 2, config_writes=True)
+    assert now(quorum) == Quorum(True, "two_node", 1, 2, config_writes=True, history_since=1)
 
 
 def test_a_node_of_two_that_starts_alone_runs_resources_after_initdead_and_writes_no_configuration() -> None:
