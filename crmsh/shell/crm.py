@@ -25,9 +25,9 @@ from ipc.tool_error import Failure, format_os_error
 from ipc.version import VERSION
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from manage.common.text_files import piped, text_of
+from manage.language.command_arguments import line_of_arguments
 from manage.language.line_continuation import logical_lines
 from manage.language.parser_table_cache import keep_tables_in
-from manage.language.word_splitting import quote
 
 if TYPE_CHECKING:
     from crmsh.invocation import json_output
@@ -305,8 +305,8 @@ def _run_words(session: ShellSession, words: list[str]) -> int:
 
 
 def _line_of(session: ShellSession, words: list[str]) -> str:
-    """Join command-line arguments into one line, quoting them unless add-quotes is off."""
-    return " ".join(words if session.preferences.get("add-quotes") == "no" else map(quote, words))
+    """Join command-line arguments into one line, protecting their spaces unless add-quotes is off."""
+    return " ".join(words) if session.preferences.get("add-quotes") == "no" else line_of_arguments(words)
 
 
 def _run_file(session: ShellSession, name: str, words: list[str]) -> int:

@@ -32,8 +32,11 @@ class _Result:
     cib: etree._Element
 
 
-def failed_checks(case: dict, bases: dict[str, str], crm: Path) -> list[str]:
-    """Run a case and return the names of the checks that fail."""
+def failed_checks(case: dict, bases: dict[str, str], crm: Path, *, as_arguments: bool = False) -> list[str]:
+    """Run a case and return the names of the checks that fail.
+
+    `as_arguments` splits the case's line at spaces and passes the pieces as arguments, without removing quotes.
+    """
     base = case["base"]["xml"] if isinstance(case["base"], dict) else bases[case["base"]]
     before, lines = etree.fromstring(base.encode()), "\n".join(case["input"])
     explicit_ids = {*re.split(r"""[\s=:"',]+""", lines), *before.xpath("//@id")}
@@ -51,16 +54,21 @@ def failed_checks(case: dict, bases: dict[str, str], crm: Path) -> list[str]:
         return _lines(expected["show"]) == _lines(shown.stdout)
 
     if case["kind"] == "command":
-        result = _run([crm, "-F", *shlex.split(case["input"][0])], before)
+        result = _run([crm, "-F", *(lines.split(" ") if as_arguments else shlex.split(lines))], before)
         checks = {"command": lambda each: bool(result.status) == bool(each["exit"]) and stores(each) and prints(each)}
     elif case["kind"] == "session":
         result = _run([crm, "-F"], before, f"{lines}\n")
         checks = {"final CIB": stores, "show output": prints, "final show": lambda each: shows(each, [])}
     else:
-        result = _run([crm, "-F"], before, f"configure\n{lines}\ncommit\n")
+        if as_arguments:
+            result = _run([crm, "-F", "configure", *lines.split(" ")], before)
+        else:
+            result = _run([crm, "-F"], before, f"configure\n{lines}\ncommit\n")
         if case["expect"][0].get("refused"):
             return [] if result.status and stores({}) else ["refuse"]
         checks = {"parse": stores, "print": lambda each: not each.get("ids") or shows(each, each["ids"])}
+        if as_arguments:
+            del checks["print"]  # It does not depend on how the line was entered.
     return [name for name, check in checks.items() if not any(map(check, case["expect"]))]
 
 

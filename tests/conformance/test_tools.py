@@ -44,11 +44,13 @@ def failed_tool_cases(tools: Path, pool: ThreadPoolExecutor) -> set[str]:
     return {case["name"] for case, found in zip(cases, results, strict=True) if found}
 
 
-def failed_shell_checks(tools: Path, pool: ThreadPoolExecutor) -> set[str]:
+def failed_shell_checks(tools: Path, pool: ThreadPoolExecutor, *, as_arguments: bool = False) -> set[str]:
     files = [json.loads(path.read_bytes()) for path in sorted(RECORDINGS.glob("crmsh/*.json"))]
     cases = [(case, file["bases"]) for file in files for case in file["cases"]]
+    if as_arguments:
+        cases = [(case, bases) for case, bases in cases if len(case["input"]) == 1]
     assert cases
-    results = pool.map(lambda pair: failed_checks(*pair, tools / "crm"), cases)
+    results = pool.map(lambda pair: failed_checks(*pair, tools / "crm", as_arguments=as_arguments), cases)
     return {f"{case['name']} {check}" for (case, _), checks in zip(cases, results, strict=True) for check in checks}
 
 
@@ -60,6 +62,13 @@ def test_mismatches_equal_the_known_failures(records: str, tmp_path_factory: pyt
         failed = {"cli": failed_tool_cases, "crmsh": failed_shell_checks}[records](tools, pool)
     assert not failed - known, "these do not agree with their records:\n" + "\n".join(sorted(failed - known))
     assert not known - failed, f"these agree now, remove them from {path.name}:\n" + "\n".join(sorted(known - failed))
+
+
+def test_a_line_that_is_split_into_arguments_has_the_same_result(tmp_path_factory: pytest.TempPathFactory) -> None:
+    known = set((HERE / "crmsh_known_failures.txt").read_text(encoding="utf-8").splitlines())
+    with commands(tmp_path_factory.mktemp("commands")) as tools, ThreadPoolExecutor(os.cpu_count() or 1) as pool:
+        failed = failed_shell_checks(tools, pool, as_arguments=True)
+    assert not failed - known, "these do not agree with their records:\n" + "\n".join(sorted(failed - known))
 
 
 @pytest.mark.parametrize("records", ["cli", "crmsh"])
