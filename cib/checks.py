@@ -19,6 +19,7 @@ from cib.catalogue.value_checks import problem
 from cib.checking.bundle_storage import check_bundle_storage
 from cib.checking.contradictory_constraints import check_placement
 from cib.checking.failure_tolerance import check_failure_tolerance
+from cib.checking.ineffective_constraints import check_ineffective_parts
 from cib.checking.ineffective_settings import check_ineffective_settings, proper_place
 from cib.checking.ordering_loops import describe_loop, ordering_loops
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
@@ -317,6 +318,7 @@ def _check_constraints(document: Document) -> Iterable[Report]:
         yield from _check_itself(constraint)
         yield from _check_symmetry(constraint)
         yield from _check_roles(constraint, unpromotable)
+        yield from check_ineffective_parts(constraint)
         yield from _check_pattern(constraint)
         yield from _check_node_name(constraint, node_names)
         if constraint.tag == "rsc_location":

@@ -6,6 +6,7 @@ import re
 
 from msgspec import Struct
 
+from cib.values.scalars import is_false, is_true
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.language.parsed_objects import ConstraintMember, ResourceSet
 from manage.language.syntax_tree import SyntaxTree, Token
@@ -16,7 +17,7 @@ KINDS = ("Mandatory", "Optional", "Serialize")
 LOSS_POLICIES = ("stop", "demote", "fence", "freeze")
 _SCORE_WORDS = {"mandatory": "INFINITY", "advisory": "0"}
 _INFINITY = re.compile(r"([+-]?)inf(inity)?$", re.IGNORECASE)
-_FALSE = ("false", "no", "off", "0", "n")
+_SET_OPTIONS = ("sequential", "require-all")
 
 
 class TransformError(Exception):
@@ -84,6 +85,9 @@ def read_items(tree: SyntaxTree, mark: str) -> ConstraintItems:
     def close_run() -> None:
         if run:
             reading.sets += _sets_of(run, run_options, {})
+        elif run_options:
+            name, (_, token) = next(iter(run_options.items()))
+            raise TransformError(f"'{name}=' belongs to no resource set: put it inside the brackets", token)
         run.clear()
         run_options.clear()
 
@@ -99,14 +103,29 @@ def read_items(tree: SyntaxTree, mark: str) -> ConstraintItems:
             run.append(member)
             reading.members.append(member)
         elif item.type == "OPTION":
-            name, _, value = item.partition("=")
-            if name in ("sequential", "require-all"):
-                run_options[name] = (value, item)
+            if item.partition("=")[0] in _SET_OPTIONS:
+                _add_option(run_options, item)
                 reading.simple = False
             else:
-                reading.options[name] = (value, item)
+                _add_option(reading.options, item)
     close_run()
     return reading
+
+
+def _add_option(options: dict[str, tuple[str, Token]], token: Token) -> None:
+    """Add a `NAME=VALUE` token to `options`. Raises TransformError if it is invalid or contradicts an earlier one."""
+    name, _, value = token.partition("=")
+    if name in _SET_OPTIONS and not (is_true(value) or is_false(value)):
+        raise TransformError(f"'{value}' is not a value of {name}: expected true or false", token)
+    check_agreement([options[name][1], token] if name in options else [])
+    options[name] = (value, token)
+
+
+def check_agreement(settings: list[Token]) -> None:
+    """Raise TransformError if the `NAME=VALUE` tokens of one setting have different values."""
+    for token in settings[1:]:
+        if token.partition("=")[2] != settings[0].partition("=")[2]:
+            raise TransformError(f"'{token}' contradicts '{settings[0]}': remove one of them", token)
 
 
 def _member(token: Token, known: tuple[str, ...], what: str) -> ConstraintMember:
@@ -122,10 +141,10 @@ def _bracket(tree: SyntaxTree, known: tuple[str, ...], what: str) -> list[Resour
         if token.type == "MEMBER":
             members.append(_member(token, known, what))
         elif token.type == "OPTION":
-            name, _, value = token.partition("=")
-            if name not in ("sequential", "require-all"):
+            name = token.partition("=")[0]
+            if name not in _SET_OPTIONS:
                 raise TransformError(f"'{name}=' is not allowed in a set: expected sequential= or require-all=", token)
-            options[name] = (value, token)
+            _add_option(options, token)
     if not members:
         raise TransformError("the set is empty", next((t for t in tree.children if isinstance(t, Token)), None))
     default = {"sequential": "false"} if tree.data == "parallel_set" else {
@@ -139,7 +158,7 @@ def _sets_of(
 ) -> list[ResourceSet]:
     values = default | {name: value for name, (value, _) in options.items()}
     # True is the default of both and is not written.
-    flags = {name: "false" if value.lower() in _FALSE else "" for name, value in values.items()}
+    flags = {name: "false" if is_false(value) else "" for name, value in values.items()}
     sets: list[ResourceSet] = []
     for member in members:
         if sets and sets[-1].mark == member.mark:

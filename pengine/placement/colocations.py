@@ -133,7 +133,8 @@ def _colocate_between(
                     score,
                     _role(left.role),
                     _role(right.role),
-                    influence=influence,
+                    definition.node_attribute or "#uname",
+                    influence,
                 ),
             )
 

@@ -111,7 +111,7 @@ def _add(
         )
     mode = _DISCOVERY.get((definition.discovery or "always").lower(), PROBE_ALWAYS)
     rule = definition.rule
-    if rule is not None:
+    if rule is not None and rule.role is not None:
         role_text = rule.role
     role = parse_role(role_text)
     if role is None:

@@ -24,6 +24,8 @@ MEANT = {
     "a_migration_after_an_earlier_journey_to_a_banned_node_is_stopped_on_both": "the same: the guest runs twice",
     "a_migration_is_not_over_with_the_stop_of_its_source": "the same: the guest runs twice",
     "an_announced_migration_whose_source_was_fenced_is_stopped_on_the_target": "it knows no announcements",
+    "the_node_attribute_of_a_colocation_applies_to_a_tag": "it ignores the attribute, so a resource stays stopped",
+    "the_role_of_a_location_applies_to_its_rule": "it ignores the role, so the standby is banned too",
 }
 """Transcripts in which Pacemaker is wrong, and how."""
 

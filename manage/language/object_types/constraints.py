@@ -9,7 +9,14 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, add_element, children, tag_of
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.language.constraint_parsing import LOSS_POLICIES, TransformError, kind_text, read_items, score_text
+from manage.language.constraint_parsing import (
+    LOSS_POLICIES,
+    TransformError,
+    check_agreement,
+    kind_text,
+    read_items,
+    score_text,
+)
 from manage.language.object_types.rules import RULE
 from manage.language.object_types.xml_field_mapping import ID, Attribute, Fields, Parts, Row, Setting, Table
 from manage.language.parsed_objects import Colocation, ConstraintMember, Location, Order, ResourceSet, Ticket
@@ -226,7 +233,15 @@ class _Target(Row[Location]):
 
 class _Role(Setting[Location]):
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        parts = (tree, *(child for child in branches_of(tree) if child.data == "location_node"))
+        check_agreement([token for part in parts for token in tokens_of(part, "ROLE_SETTING")])
         found["role"] = role_of(tree)
+
+
+class _Discovery(Setting[Location]):
+    def parse(self, tree: SyntaxTree, found: Fields) -> None:
+        check_agreement(tokens_of(tree, "DISCOVERY_SETTING"))
+        super().parse(tree, found)
 
 
 class _OnNode(Attribute[Location]):
@@ -256,7 +271,7 @@ KINDS = (
             ID,
             Attribute("resource", "rsc"), Attribute("pattern", "rsc-pattern"), _Target("sets"),
             _Role("role"),
-            Setting("discovery", "resource-discovery", terminal="DISCOVERY_SETTING"),
+            _Discovery("discovery", "resource-discovery", terminal="DISCOVERY_SETTING"),
             Attribute("score"), _OnNode("node"),
         ),
         below=(Parts("rules", RULE),),
