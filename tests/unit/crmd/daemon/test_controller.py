@@ -128,6 +128,7 @@ def test_abandoned_fencing_is_reported_and_retried_after_the_recheck_interval() 
     survivor = "n2" if victim == "n1" else "n1"
     cluster.ask(survivor, ApplyCib(1, (set_property("stonith-max-attempts", "2"),)))
     cluster.ask(survivor, ApplyCib(2, (set_property("cluster-recheck-interval", "5min"),)))
+    cluster.run_until(lambda: len(cluster.answers) == 2)
     cluster.settle()
     cluster.fence_ok = False
     cluster.crash_and_view(victim)
