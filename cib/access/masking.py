@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, tag_of, text_of_comment, to_line
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, START_RETRIES, base_name
-from ipc.access.secret_files import MARK
+from ipc.access.placeholders import MARK
 from ipc.access.secret_masking import (
     MASK,
     PATTERNS,

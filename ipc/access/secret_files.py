@@ -8,9 +8,9 @@ import os
 import shlex
 from pathlib import Path
 
+from ipc.access.placeholders import MARK as MARK
 from ipc.files.node_directories import NodeDirectories
 
-MARK = "lrm://"
 RECEIVED_SECRETS_DIRECTORY = "secrets"
 """The subdirectory of the run directory for secrets on a remote node, or on a member that cannot write to its disk."""
 BYTES_MAX = 64 * 1024

@@ -6,9 +6,9 @@ import re
 from fnmatch import fnmatchcase
 from functools import lru_cache
 
-from ipc.access.secret_files import MARK
+from ipc.access.placeholders import MARK
+from ipc.access.placeholders import MASK as MASK
 
-MASK = "******"
 PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "*token", "*webhook_url", "community")
 """The names whose values are masked by default. `community` is the SNMP password."""
 SUSPECT_PATTERNS = ("*key*", "*token*", "*credential*")

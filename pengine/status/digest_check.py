@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, restart_digest, secure_digest
 from cib.values.scalars import readable_interval
-from ipc.access.secret_masking import MASK
+from ipc.access.placeholders import MASK
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.document.nvset_evaluation import merge_missing
 from pengine.status.resource_state import current_node
