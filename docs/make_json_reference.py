@@ -16,7 +16,7 @@ import msgspec
 from msgspec import inspect as types
 
 from crmsh.invocation.json_output import Outcome
-from crmsh.shell.dry_run_backend import DryRun
+from crmsh.shell.dry_run_report import DryRun
 from docs.json_catalogue import documents
 
 _SCALARS = {

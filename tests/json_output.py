@@ -5,7 +5,7 @@ import json
 import msgspec
 
 from crmsh.invocation.json_output import Outcome
-from crmsh.shell.dry_run_backend import DryRun
+from crmsh.shell.dry_run_report import DryRun
 from docs.json_catalogue import documents
 
 

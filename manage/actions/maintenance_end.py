@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import time
-
 from cib.configuration import bundle_nodes, fencing_devices, remote_nodes
 from cib.document import Document
 from cib.tree.xml import Element, clone, finder
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
 from manage.change.review import Review
-from manage.simulation.settled_cib import settled_with_steps
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.simulation.transition_steps import PlannedStep
 
 _SWITCHES = finder("configuration//nvpair[@name='maintenance-mode' or @name='maintenance' or @name='is-managed']")
@@ -33,7 +31,7 @@ def steps_when_managed(document: Document) -> list[PlannedStep]:
         pair.set("value", "false")
     # Restarting a fence device or a remote connection interrupts no service.
     auxiliary = {*(each.id for each in fencing_devices(document)), *remote_nodes(document), *bundle_nodes(document)}
-    steps = (each for each in settled_with_steps(root, int(time.time()))[1] if not each.blocked)
+    steps = (each for each in ClusterPlan(root).steps if not each.blocked)
     return [each for each in steps if each.action == "fence" or base_name(each.subject) not in auxiliary]
 
 

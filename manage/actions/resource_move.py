@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Literal
 
 from msgspec import Struct
@@ -14,7 +15,6 @@ from manage.actions.move_constraints import clear_preferences, lift_ban, move_co
 from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend, read_cib
 from manage.configuration.comments import set_comments
-from manage.configuration.predicted_actions import interruptions, steps_of
 from manage.configuration.sections import section_for
 from manage.configuration.temporary_marks import MOVE_COMMENT, procedure_of
 from manage.configuration.working_copy import WorkingCopy
@@ -60,10 +60,11 @@ class _Crashed(Exception):
     """Ends the wait for a move."""
 
 
-def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = False) -> None:
-    """Raise ActionError if a move would fail or take a service down. `copy` already contains the constraint.
+def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = False) -> PredictedEffects:
+    """Return the effects of a move, or raise ActionError if it would fail or take a service down.
 
-    With `allow_later`, accept a constraint that cannot take effect yet, provided that it interrupts nothing.
+    `copy` already contains the constraint. With `allow_later`, accept a constraint that cannot take effect yet,
+    provided that it interrupts nothing.
     """
     effects = PredictedEffects(copy.base, copy.cib)
     current = ServiceStates(copy.document, effects.at)
@@ -71,10 +72,10 @@ def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = Fal
         raise ActionError(exit_codes.ERROR, f"'{moved.resource}' was not moved: {blocked}")
     verdict = effects.verdict([moved.goal])
     if verdict.is_reached or (allow_later and not effects.interruptions):
-        return
+        return effects
     after, name, node = verdict.after, moved.resource, moved.node
     if awaits_score(effects.states_before, after, moved.goal):
-        return
+        return effects
     if not verdict.unmet:
         text = f"'{name}' was not moved, because other resources would stop. To move it anyway, add 'force'"
         raise ActionError(exit_codes.ERROR, text, tuple(f"{each.resource}: {each.reason}" for each in verdict.down))
@@ -111,14 +112,18 @@ def move_and_wait(
     keep: bool = False,
     unchecked: bool = False,
     force: bool = False,
+    review: Callable[[PredictedEffects], None] = lambda effects: None,
 ) -> CompletedMove:
     """Move a resource to `node`, or away from its node. Raises Failure or LanguageError.
 
     If the move fails, or the service crashes on the target, the resource's earlier constraints are restored. If the
     wait is interrupted, the marked constraint remains, because removing it could interrupt the service a second time.
+    `review` receives the effects of a checked move before the commit, and can cancel the move by raising an exception.
     """
     with intending_move(read_cib(backend), resource, node):
-        return _move_and_wait(backend, resource, node, on_progress, end, keep=keep, unchecked=unchecked, force=force)
+        return _move_and_wait(
+            backend, resource, node, on_progress, end, review, keep=keep, unchecked=unchecked, force=force
+        )
 
 
 def _move_and_wait(
@@ -127,6 +132,7 @@ def _move_and_wait(
     node: str,
     on_progress: OnProgress,
     end: str,
+    review: Callable[[PredictedEffects], None],
     *,
     keep: bool,
     unchecked: bool,
@@ -138,7 +144,7 @@ def _move_and_wait(
         earlier = move_constraints_of(copy, resource)
         moved = move(copy, resource, node, end, force=unchecked)
         if not unchecked:
-            check_move(copy, moved)
+            review(check_move(copy, moved))
         _set_mark(copy, moved, is_temporary=not keep)
         return moved, [clone(each) for each in earlier if each.getparent() is None and not procedure_of(each)]
 
@@ -224,9 +230,9 @@ def _release(copy: WorkingCopy, moved: Constrained, after: ServiceStates) -> Rem
 
     A ban that is still needed becomes a preference for the new node, so that a two-node cluster can fail over.
     """
-    trial = WorkingCopy(copy.base)
+    trial = WorkingCopy(copy.base, with_status=False)
     _remove(trial, moved)
-    if not interruptions(steps_of(trial.document), steps_of(copy.document)):
+    if not any(step.interrupts for step in PredictedEffects(copy.base, trial.cib).steps):
         _remove(copy, moved)
         return "removed"
     if moved.left and len(nodes := after.running_on(moved.resource)) == 1:

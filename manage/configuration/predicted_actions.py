@@ -12,7 +12,7 @@ from manage.simulation.inactive_resources import InactiveReason, explain_inactiv
 from manage.simulation.json_output import PlannedOperation, Prediction, prediction
 from manage.simulation.placement_explanation import ExplainedPlacement, explain_placement
 from manage.simulation.text_output import TextWriter
-from manage.simulation.transition_steps import PlannedStep, format_step
+from manage.simulation.transition_steps import format_step
 from manage.simulation.transition_summary import TransitionSummary, summarize
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
@@ -23,11 +23,6 @@ def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
     """Return one line per planned step, such as `will move db from n1 to n2`, followed by the scheduler's notes."""
     plan = _plan(data)
     return [*map(format_step, plan.steps), *(f"note: {note}" for note in plan.next_decisions[-1].notes if notes)]
-
-
-def steps_of(data: Document | bytes) -> list[PlannedStep]:
-    """Return the resource changes, such as starts and moves, that the scheduler plans for the CIB in `data`."""
-    return _plan(data).next_steps
 
 
 def certain_steps_of(data: Document | bytes) -> list[str]:
@@ -87,13 +82,6 @@ def prediction_of(
     if operations:
         found.operations = _operations(outcome)
     return found
-
-
-def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[PlannedStep]:
-    """Return the steps of `plan` that interrupt a running resource and are not already in the earlier plan,
-    `before`.
-    """
-    return [step for step in plan if step.interrupts and step not in before]
 
 
 def placement_of(data: Document | bytes, resource: str, node: str = "") -> ExplainedPlacement:

@@ -6,7 +6,6 @@ from functools import cache
 
 from msgspec import Struct
 
-from cib.tree.xml import Element
 from manage.drill.failover_forecast import Forecaster
 from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
@@ -26,11 +25,6 @@ class NewRisk(Struct, frozen=True):
 def risks_added_by(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
     """Return the node failures that would leave a service down with a change, but not without it. Raises Failure."""
     return simulate_new_risks(effects, evidence) if can_affect_failover(effects) else []
-
-
-def new_risks(before: Element, after: Element, evidence: Evidence, now: int) -> list[NewRisk]:
-    """Return the new risks of the CIB `after`."""
-    return risks_added_by(PredictedEffects(ClusterPlan(before, now), after, with_status=True), evidence)
 
 
 def simulate_new_risks(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:

@@ -145,7 +145,7 @@ class ServiceStates:
 
         The scheduler does not know that node and plans a start, which the DC rejects.
         """
-        for part in self.parts_of(name):
+        for part in self.parts_of(name) if self._claims_on_deleted_nodes else ():
             if not self.serving[part] and (node := self._claims_on_deleted_nodes.get(part)):
                 return f"{part} may still be active on the deleted node {node}; see 'crm explain {part}'"
         return ""

@@ -21,7 +21,7 @@ from crmsh.levels.framework.command_progress import name_interruptions
 from crmsh.levels.framework.dry_run import dry_run_backend_for
 from crmsh.levels.framework.json_documents import Diff, Names
 from crmsh.levels.framework.stray_arguments import reject_stray
-from crmsh.shell.dry_run_backend import DryRunBackend
+from crmsh.shell.dry_run_report import take_report
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
@@ -30,6 +30,7 @@ from manage.cib_backend import Backend
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.shadow_commit import plan_replacement
+from manage.frontend.actions.dry_run import MemoryBackend
 from manage.text_diff import configuration_differences
 
 if TYPE_CHECKING:
@@ -170,8 +171,8 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     review = configure_commit.commit_shadow(session, live, plan.change, name)
     for warning in plan.warnings:
         session.warning(warning)
-    if isinstance(live, DryRunBackend):
-        session.report(*live.take_report())
+    if isinstance(live, MemoryBackend):
+        session.report(*take_report(live))
         return
     if review is not None and not session.interactive:
         name_interruptions(session, review, live)

@@ -30,10 +30,11 @@ if TYPE_CHECKING:
     from crmsh.levels.framework import json_documents
     from crmsh.shell import external_programs
     from crmsh.shell.autosave import Autosave
-    from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
     from manage.configuration.working_copy import WorkingCopy
     from manage.effects.goals import Goal
+    from manage.effects.prediction import PredictedEffects
+    from manage.frontend.actions.dry_run import MemoryBackend
     from manage.history.history_session import HistoryBrowser
     from manage.language import quoting_and_highlighting
     from manage.simulation.editable_status import StatusCopy
@@ -191,7 +192,9 @@ class ShellSession(Struct, eq=False):
     """Whether a script was aborted because its shadow CIB could not be created or opened."""
     own_shadows: dict[str, str] = field(default_factory=dict)
     """Temporary shadow CIBs, deleted at exit. Maps the names used in the session to the names on disk."""
-    dry_runs: dict[str, DryRunBackend] = field(default_factory=dict)
+    prediction: PredictedEffects | None = None
+    """In a dry run, the prediction that the command has already made, for its report."""
+    dry_runs: dict[str, MemoryBackend] = field(default_factory=dict)
     """With `crm --dry-run`: the changes that earlier commands would have made, by the name of the backend."""
     goals: list[Goal] = field(default_factory=list)
     """The states that the current command requests. With -w, the command fails unless they are reached."""

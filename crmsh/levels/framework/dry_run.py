@@ -16,9 +16,11 @@ from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend
 
 if TYPE_CHECKING:
-    from crmsh.shell import dry_run_backend as trials
+    from crmsh.shell import dry_run_report
+    from manage.frontend.actions import dry_run as trials
 else:
-    trials = on_demand("crmsh.shell.dry_run_backend")
+    dry_run_report = on_demand("crmsh.shell.dry_run_report")
+    trials = on_demand("manage.frontend.actions.dry_run")
 
 _ON_MACHINES = {
     "": "console",
@@ -89,17 +91,18 @@ def run_dry(session: ShellSession, run: Callable[[], None], *, cumulative: bool,
     If `cumulative` is set, the whole session is a dry run, and later commands see the changes of this one.
     """
     backend, copy = session.backend, session.copy if session.has_copy else None
-    session.backend = trial = dry_run_backend_for(session, backend) if cumulative else trials.DryRunBackend(backend)
+    session.backend = trial = dry_run_backend_for(session, backend) if cumulative else trials.MemoryBackend(backend)
     try:
         run()
     finally:
+        known, session.prediction = session.prediction, None
         if not cumulative:
             session.backend = backend
             session.restore_copy(copy)
-    document, text = trial.take_report()
+    document, text = dry_run_report.take_report(trial, known)
     session.report(document, text if reports else "")
 
 
-def dry_run_backend_for(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
+def dry_run_backend_for(session: ShellSession, backend: Backend) -> trials.MemoryBackend:
     """Return the session's dry-run wrapper for a CIB backend, which accumulates the simulated changes."""
-    return session.dry_runs.setdefault(backend.name, trials.DryRunBackend(backend))
+    return session.dry_runs.setdefault(backend.name, trials.MemoryBackend(backend))

@@ -12,9 +12,11 @@ from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
     from host.health.failover import planned
+    from manage.effects import prediction
     from manage.replication import state_collection
 else:
     planned = on_demand("host.health.failover.planned")
+    prediction = on_demand("manage.effects.prediction")
     state_collection = on_demand("manage.replication.state_collection")
 
 
@@ -31,14 +33,20 @@ def warn_about_switchover(
 
 
 def warn_about_destinations(session: ShellSession, change: Callable[[WorkingCopy], object]) -> None:
-    """Try `change` on a copy of the live CIB, and warn if it moves a service to a node that is not ready.
+    """Try `change` on a copy of the live CIB, and call `warn_about_effects`. -F skips this, as it queries the nodes."""
+    if session.backend.live and not session.force:
+        change(copy := read_copy(session.backend))
+        warn_about_effects(session, prediction.PredictedEffects(copy.base, copy.cib))
 
-    At the shell's prompt, raise CommandError if the user then declines. -F skips the check, which queries the nodes.
+
+def warn_about_effects(session: ShellSession, effects: prediction.PredictedEffects) -> None:
+    """Warn if a change moves a service to a node that is not ready.
+
+    At the shell's prompt, raise CommandError if the user then declines.
     """
-    if not session.backend.live or session.force:
-        return
-    change(copy := read_copy(session.backend))
-    risks = planned.risks_of_change(session.backend, copy)
+    if session.dry_run:
+        session.prediction = effects
+    risks = planned.risks_of_change(session.backend, effects)
     for text in risks:
         session.warning(text)
     is_at_prompt = session.interactive and not (session.is_single or session.dry_run)

@@ -9,7 +9,7 @@ from crmsh.levels.framework.autocommit import FORCE_WORDS, edit_and_report
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.command_progress import print_progress, wait_until_idle
 from crmsh.levels.framework.stray_arguments import reject_stray
-from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_switchover
+from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_effects, warn_about_switchover
 from manage.actions import move_and_ban
 from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import clear_leftovers, lifetime_end
@@ -60,24 +60,31 @@ def move(session: ShellSession, arguments: list[str]) -> None:
     warn_about_switchover(session, current, arguments[0], lambda primary: primary != node)
     is_forced, keep, is_live = is_forced or session.force, KEEP in arguments or bool(end), session.backend.live
     waits = not keep or (session.wait and not is_forced)
+    warn = partial(warn_about_effects, session)
 
     def change(copy: WorkingCopy) -> list[str]:
         moved = move_and_ban.move(copy, arguments[0], node, end, force=is_forced)
         if is_live and not is_forced:
-            check_move(copy, moved, allow_later=not waits)
+            warn(check_move(copy, moved, allow_later=not waits))
         session.goals = [moved.goal]
         return [moved.text]
 
     _wait_for_its_start(session, arguments[0], words)
-    if not is_forced:
-        warn_about_destinations(session, lambda copy: move_and_ban.move(copy, arguments[0], node, end))
     if not (is_live and waits) or session.dry_run:
         with move_and_ban.intending_move(current.cib, arguments[0], node):
             edit_and_report(session, change)
         return
     progress = partial(print_progress, session)
     done = move_and_wait(
-        session.backend, arguments[0], node, progress, end=end, keep=keep, unchecked=is_forced, force=session.force
+        session.backend,
+        arguments[0],
+        node,
+        progress,
+        end=end,
+        keep=keep,
+        unchecked=is_forced,
+        force=session.force,
+        review=warn,
     )
     for sentence in () if session.wait else (*done.verdict.mishaps, *done.verdict.problems):
         session.warning(sentence)

@@ -15,7 +15,6 @@ from host.health.node_inspection import inspect_for_failover, inspectable_nodes
 from host.health.service_files.collection import examine_nodes
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
-from manage.configuration.working_copy import WorkingCopy
 from manage.effects.prediction import PredictedEffects
 from manage.status.background_health_results import read_report
 from manage.status.failover_readiness import ServiceFailover, start_risks
@@ -52,10 +51,10 @@ def current_failover(
         return ()
 
 
-def risks_of_change(backend: Backend, change: WorkingCopy) -> Sequence[str]:
+def risks_of_change(backend: Backend, effects: PredictedEffects) -> Sequence[str]:
     """Return a warning for each running service that a change would move to a node that is not ready for it."""
     try:
-        steps = PredictedEffects(change.base, change.cib).interruptions
+        steps = effects.interruptions
     except CibError:
         return ()
     moves = [each for each in steps if each.destination != each.origin]

@@ -12,7 +12,7 @@ import pytest
 
 from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
-from manage.configuration.predicted_actions import steps_of
+from manage.configuration.predicted_actions import plan_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers.apply import apply_proposal
 from manage.importers.format_detection import propose
@@ -262,7 +262,7 @@ def test_exclusive_services_follow_rgmanager_through_node_losses(tmp_path, capsy
             if "recheck-by" not in graph.read_text():
                 break
         expected = rgmanager_placement(expected, online, *rules)
-        assert not steps_of(lab.path.read_bytes())
+        assert not plan_of(lab.path.read_bytes(), notes=False)
         assert {name: at for name in orders for at in destinations_of(lab.path.read_bytes(), name)} == expected
 
 

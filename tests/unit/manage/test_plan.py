@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from manage.configuration.predicted_actions import interruptions, plan_of, steps_of
+from manage.configuration.predicted_actions import plan_of
 from manage.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -84,6 +84,3 @@ def test_plan_has_one_sentence_per_resource() -> None:
     plan = plan_of(text.encode(), notes=False)
     assert "will move web from alpha to beta" in plan
     assert "will recover vip from alpha to beta" in plan
-    steps = steps_of(text.encode())
-    known = [step for step in steps if step.subject == "vip"]
-    assert [step.text for step in interruptions(steps, known)] == ["move web from alpha to beta"]

@@ -15,7 +15,7 @@ from cib.status import set_transient_attribute
 from cib.values.other_manager_attribute import OTHER_MANAGER, from_text
 from cib.values.parameter_digests import FEATURE_SET
 from crmsh.levels.framework.confirmations import require_live_cib
-from crmsh.shell.dry_run_backend import DryRunBackend
+from crmsh.shell.dry_run_report import take_report
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
 from host.adoption import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
@@ -32,6 +32,7 @@ from ipc.tool_error import Failure
 from lrmd.systemd import drop_in
 from manage.cib_backend import BackendError
 from manage.configuration.verify import verify_cib
+from manage.frontend.actions.dry_run import MemoryBackend
 from manage.tickets import change, tickets
 from tests.pacemaker import PEER, needs_peer
 
@@ -408,9 +409,9 @@ def test_dry_run_needs_no_cluster_until_it_reads():
         def read(self):
             raise BackendError(102, "cannot reach the cluster on this node")
 
-    trial = DryRunBackend(NoCluster())
+    trial = MemoryBackend(NoCluster())
     require_live_cib(SimpleNamespace(backend=trial))
-    assert trial.take_report()[1] == "nothing was changed"
+    assert take_report(trial)[1] == "nothing was changed"
     with pytest.raises(BackendError, match="cannot reach"):
         trial.read()
 

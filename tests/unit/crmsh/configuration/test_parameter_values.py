@@ -5,16 +5,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from cib.document import Document
 from cib.tree.xml import parse_xml
 from console.drafts.validation import problems_of
 from crmsh.tools import crm_resource
 from manage.agents.metadata import built_in_agent
 from manage.cib_backend import read_cib
-from manage.configuration.predicted_actions import steps_of
 from manage.configuration.values_check import INVALID_VALUE, check_values
 from manage.configuration.working_copy import WorkingCopy
-from manage.simulation.settled_cib import settled_with_steps
+from manage.simulation.cluster_plan import ClusterPlan
 from ocf import AGENTS
 from ocf.agent import AgentError
 from tests.property.crmsh.confined import confined
@@ -145,7 +143,7 @@ def test_correction_of_a_failed_start_is_predicted():
     root.find(".//lrm_resources").append(parse_xml(failure.encode()))
     count = b'<nvpair id="count" name="fail-count-vip#start_0" value="INFINITY"/>'
     root.find(".//transient_attributes/instance_attributes").append(parse_xml(count))
-    for steps in (steps_of(Document(root)), settled_with_steps(root, 1_800_000_000)[1]):
+    for steps in (ClusterPlan(root).next_steps, ClusterPlan(root).steps):
         assert {"start vip on alpha", "start web on alpha"} <= {step.text for step in steps}
 
 

@@ -9,7 +9,7 @@ from crmsh.invocation.json_output import Outcome
 from crmsh.levels.framework.help import level_path, levels_below
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.crm import main
-from crmsh.shell.dry_run_backend import DryRun
+from crmsh.shell.dry_run_report import DryRun
 from docs.json_catalogue import ACTIONS, documents
 from docs.make_json_reference import objects_in
 from tests.json_output import checked

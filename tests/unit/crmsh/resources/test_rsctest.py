@@ -8,7 +8,7 @@ from lxml import etree
 from manage.actions import resource_test
 from manage.actions.run_on_nodes import NodeResult
 from manage.cib_backend import FileBackend
-from manage.configuration.predicted_actions import steps_of
+from manage.simulation.cluster_plan import ClusterPlan
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmsh.shell import run
 
@@ -44,7 +44,9 @@ def nodes(tmp_path, monkeypatch):
         state.changes += [] if action == "check" else [step]
         if action == "start":
             assert name not in state.active
-            assert not [each for each in steps_of(backend.read()) if each.subject == name and each.brings_up]
+            assert not [
+                each for each in ClusterPlan(backend.parsed().root).steps if each.subject == name and each.brings_up
+            ]
             state.active[name] = node
             state.on_start()
         if action == "stop" and step not in state.results:
