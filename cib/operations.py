@@ -20,6 +20,7 @@ from cib.access.write_permission_checks import check_changes
 from cib.document import Document
 from cib.editing import write_operations
 from cib.editing.query import query
+from cib.editing.replication_records import protect_records, stored_records
 from cib.errors import CibError, FeatureSetError, InvalidRequestError, OldDataError, SchemaError
 from cib.patches.from_undo_journal import changes_of
 from cib.patches.patch import Patch
@@ -151,6 +152,7 @@ def _perform_one(
         raise access.refusal("change anything in the CIB")
     mark = document.mark()
     before = document.version
+    records = stored_records(document.section("crm_config"))
     whole, told = False, b""
     if access is not None and limited:
         refuse_errors(edit_filtered_copy(access, document, request, lambda seen: _edit(seen, request, keep_status)))
@@ -158,6 +160,7 @@ def _perform_one(
         told = write_operations.upgrade(document)
     else:
         whole = _edit(document, request, keep_status)
+    protect_records(document, records, request, document.entries_since(mark))
     entries = document.entries_since(mark)
     if not entries and (access is not None or not whole):
         return told, access

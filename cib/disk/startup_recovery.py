@@ -13,6 +13,7 @@ from enum import Enum
 import msgspec
 
 from cib.document import Document
+from cib.editing.replication_records import Records, restore_records, stored_records
 from cib.errors import CibError
 from cib.operations import Validator
 from cib.replication.version_history import HistoryPoint, extend, history_ending_at, start
@@ -133,7 +134,7 @@ def choose_startup_document(
         point = start(_on_disk(document.version), digest)
         return Start(found, point, DocumentOrigin.IMPORTED, warnings=warnings)
     known = point_of(record, digest)
-    if known is not None:
+    if known is not None and (_is_recent(known, record) or _has_newest_records(document, record, archives)):
         return Start(found, known, DocumentOrigin.OURS)
     return _edited(document, record, archives, source)
 
@@ -191,9 +192,25 @@ def point_of(record: StoreRecord, digest: str) -> HistoryPoint | None:
 
 def is_last_written(found: bytes, record: StoreRecord) -> bool:
     """Return whether cib.xml holds a version that a complete or interrupted write can have left there."""
-    digest = _digest_of(found)
-    known, oldest = point_of(record, digest), record.before or record.point
-    return digest == record.point.digest or (known is not None and known.version >= oldest.version)
+    known = point_of(record, _digest_of(found))
+    return known is not None and _is_recent(known, record)
+
+
+def _is_recent(known: HistoryPoint, record: StoreRecord) -> bool:
+    return known.digest == record.point.digest or known.version >= (record.before or record.point).version
+
+
+def _has_newest_records(document: Document, record: StoreRecord, archives: Archives) -> bool:
+    """Return whether a restored archive leaves the replication records as they are."""
+    return _newest_records(record, archives) in (None, stored_records(document.section("crm_config")))
+
+
+def _newest_records(record: StoreRecord, archives: Archives) -> Records | None:
+    """Return the replication records of the newest version, or None if its archive is missing."""
+    good = newest_good(record, archives)
+    if good is None or good[1].digest != record.point.digest:
+        return None
+    return stored_records(Document.from_bytes(good[0]).section("crm_config"))
 
 
 def _if_written_by_store(found: bytes, record: StoreRecord | None, source: str) -> Start | None:
@@ -246,7 +263,8 @@ def _on_disk(version: CibVersion) -> CibVersion:
 def _edited(document: Document, record: StoreRecord, archives: Archives, source: str) -> Start:
     """Handle a cib.xml that was edited by hand.
 
-    An edit of the newest version is accepted as the next version. An edit of an older version is rejected.
+    An edit of the newest version is accepted as the next version, except for changes of the replication records. An
+    edit of an older version is rejected.
     """
     newest, claimed = record.point, document.version
     if claimed.configuration < newest.version.configuration:
@@ -265,6 +283,8 @@ def _edited(document: Document, record: StoreRecord, archives: Archives, source:
             aside,
             (f"{reason}. The edited file is not used and is saved as a conflicting copy",),
         )
+    if (records := _newest_records(record, archives)) is not None:
+        restore_records(document, records)
     if claimed.configuration == newest.version.configuration:
         document.root.set("epoch", str(newest.version.epoch + 1))
     document.root.set("num_updates", "0")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
 
+from cib.editing.replication_records import keep_records
 from cib.tree.xml import Element
 from ipc import exit_codes
 from ipc.change_intent import intending
@@ -223,6 +224,8 @@ def _merge_into(current: Element, edit: WorkingCopy) -> WorkingCopy:
     """
     change = WorkingCopy(current, with_status=False)
     change.document = rebased(edit, change.cib)
+    if (rejections := keep_records(change.document, current)) and not change.changed:
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, rejections[0])
     change.confirmed_removals = edit.confirmed_removals
     return change
 

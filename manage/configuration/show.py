@@ -7,6 +7,7 @@ from fnmatch import fnmatchcase
 from functools import partial
 
 from cib.access.masking import find_secrets, without_secrets
+from cib.editing.replication_records import is_record_set
 from cib.tree.elements import Tree
 from cib.tree.xml import (
     Element,
@@ -20,6 +21,7 @@ from cib.tree.xml import (
     to_text,
     without_status,
 )
+from cib.typed_views.claims import SAVED_SET
 from ipc.access.secret_masking import PATTERNS
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.comments import comment_lines, comment_lines_above, split_comments
@@ -48,12 +50,11 @@ def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
     """Return the objects that match the terms, in display order. Without terms, return all objects.
 
     A term is an ID or a shell pattern for IDs, `changed`, `type:T`, `tag:T` or `related:R`. Terms are combined with
-    `or` (the default) or `and`. Raises LanguageError if an ID or pattern matches nothing.
+    `or` (the default) or `and`. Raises LanguageError if an ID or pattern matches nothing. The property sets with the
+    cluster's claims and replication records are not configuration, so only their exact IDs select them.
     """
     wanted = [term for term in terms if not term.startswith("obscure:")]
-    if not wanted:
-        return as_shown(copy.objects())
-    chosen: list[Element] = []
+    chosen = [] if wanted else copy.objects()
     narrowing = False
     for term in wanted:
         if term in ("and", "or"):
@@ -62,7 +63,11 @@ def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
         found = _term(copy, term)
         chosen = [e for e in chosen if e in found] if narrowing else chosen + [e for e in found if e not in chosen]
         narrowing = False
-    return as_shown(chosen)
+    return as_shown([each for each in chosen if not _is_cluster_state(each) or each.get("id") in wanted])
+
+
+def _is_cluster_state(element: Element) -> bool:
+    return is_record_set(element) or element.get("id") == SAVED_SET
 
 
 def in_document_order(copy: WorkingCopy, chosen: list[Element]) -> list[Element]:

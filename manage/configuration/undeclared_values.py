@@ -8,6 +8,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.editing.replication_records import restore_records, stored_records
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, clone, ids_in, shell_of, tag_of
 from ipc.access.secret_masking import PATTERNS, shown
@@ -87,6 +88,7 @@ class UndeclaredValues:
 
     def keep_cluster_state(self) -> None:
         """Replace the new configuration's copies of cluster and agent state with the current state."""
+        restore_records(self._document, stored_records(self._old))
         self._update_outdated_values()
         present = {(each.key, each.value) for each in owned_values(self._new.root, self._old)}
         for each in self._values:
@@ -95,21 +97,15 @@ class UndeclaredValues:
                 self._copy(each, each.holder)
         self._keep_cluster_constraints()
 
-    def keep_for_load(self, *, is_update: bool) -> None:
+    def keep_for_load(self) -> None:
         """Preserve the values that the cluster maintains itself when `crm configure load` changes the configuration.
 
-        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`. An update is
-        an explicit edit, so it can also override the attributes of the cluster and its agents.
+        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`.
         """
-        if is_update:
-            self._keep_cluster_constraints()
-        else:
-            self.keep_cluster_state()
+        self.keep_cluster_state()
         for each, declared in [(each, self._declared(each.holder, each)) for each in self._values]:
-            if each.owner in (Owner.CLUSTER, Owner.AUTOMATIC) and declared is None:
+            if each.owner is Owner.AUTOMATIC and declared is None:
                 self._copy(each, each.holder)
-            elif each.owner is Owner.CLUSTER and declared != each.value and is_update:
-                self.lost.append(_state_of(each, each.holder, self._obscure))
             elif each.owner in (Owner.OPERATOR, Owner.SECRET) and declared != each.value and not each.is_applied:
                 self._report(self.lost, each)
         self._keep_moves(discard=True)
@@ -120,6 +116,7 @@ class UndeclaredValues:
         Values that the cluster maintains itself are always kept. Other run-time values are kept unless the file sets
         them. If `discard` is true, maintenance, standby, target roles and move constraints are dropped.
         """
+        restore_records(self._document, {})  # The current records are copied below.
         undeclared = [each for each in self._values if not each.is_applied or each.owner is Owner.CLUSTER]
         self._prepare_declared({(each.key, each.value) for each in undeclared})
         # Decide before copying, so that a copied value is not mistaken for a declared one.

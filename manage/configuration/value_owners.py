@@ -12,6 +12,7 @@ from msgspec import Struct
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES_OF_3
+from cib.editing.replication_records import is_record_set
 from cib.tree.xml import Element, parent_of, tag_of
 from cib.typed_views.claims import SAVED_PREFIX
 from cib.values.attribute_names import DRILL, DRILL_STANDBY, LEFT_RUNNING, ROLLING_RESTART
@@ -127,11 +128,12 @@ def owned_values(configuration: Element, other: Element | None = None) -> Iterat
         element = parent_of(attribute_set)
         if element is None or element not in holders:
             continue
+        is_record = is_record_set(attribute_set)
         for pair in attribute_set.iterchildren("nvpair"):
             name, value = pair.get("name", ""), pair.get("value")
             if value is None:
                 continue
-            owner = _owner(element, tag_of(attribute_set), name, value, agents)
+            owner = Owner.CLUSTER if is_record else _owner(element, tag_of(attribute_set), name, value, agents)
             if owner is not None and not has_rule(attribute_set):
                 yield OwnedValue(holders[element], attribute_set, pair, name, value, owner)
 

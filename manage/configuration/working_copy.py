@@ -10,6 +10,7 @@ from msgspec import Struct, field
 
 from cib.configuration import PROPERTY_RULES, voteless_nodes, voters
 from cib.document import Document
+from cib.editing.replication_records import discard_record, is_record_set
 from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
@@ -529,7 +530,9 @@ class WorkingCopy:
             for identifier, element in named:
                 if element is None:
                     raise LanguageError("delete", f"there is no object '{identifier}'{self.suggest(identifier)}")
-                if self.root in element.iterancestors():  # It may have been removed with another object.
+                if is_record_set(element):
+                    discard_record(self.document, element)
+                elif self.root in element.iterancestors():  # It may have been removed with another object.
                     remove_object(self, element, force)
         if force:
             self.confirmed_removals.update(set(before).difference(primitives(self.root)))

@@ -4,6 +4,7 @@ Both are written as `key=value` words. Unknown keys are ignored, so that later v
 """
 
 import re
+from collections.abc import Mapping
 from enum import StrEnum
 from typing import NamedTuple
 from zlib import crc32
@@ -13,6 +14,7 @@ from msgspec import Struct
 from ipc.bundle_mounts import REPLICATION
 
 SLOT_PREFIX = "pacekeeper_"
+RECORD_SET_SUFFIX = "-replication-record"
 
 
 class Position(NamedTuple):
@@ -62,6 +64,8 @@ class Record(Struct, frozen=True, kw_only=True):
     """The timeline of the instance that was last promoted by force, before that promotion."""
     used_timeline: int = 0
     """The highest timeline that abandoned data has put into the WAL archive. Promotions choose a higher one."""
+    directory: str = ""
+    """The `directory_key` of the data directory."""
 
     @property
     def listed(self) -> set[str]:
@@ -83,6 +87,7 @@ class Record(Struct, frozen=True, kw_only=True):
             lineage=self.lineage or None,
             forced_from=self.forced_from or None,
             used_timeline=self.used_timeline or None,
+            directory=self.directory,
         )
 
 
@@ -112,6 +117,8 @@ class Report(Struct, frozen=True):
     """Whether the instance needs a rewind or a clone that cannot start without the administrator."""
     addresses: tuple[str, ...] = ()
     """The source addresses from which the instance connects to the primary."""
+    checkpoint: Position | None = None
+    """A lower bound for `position` while the instance is stopped or recovering, with `system_id` and `lineage`."""
 
     def __str__(self) -> str:
         return _words(
@@ -128,6 +135,7 @@ class Report(Struct, frozen=True):
             misconfigured=int(self.is_misconfigured) or None,
             blocked=int(self.is_repair_blocked) or None,
             addresses=",".join(self.addresses),
+            checkpoint=self.checkpoint,
         )
 
 
@@ -137,8 +145,28 @@ def record_name(resource: str) -> str:
 
 
 def record_set_name(resource: str) -> str:
-    """Return the ID of the property set in which a primitive's record is created."""
-    return f"{resource}-replication-record"
+    """Return the ID of the property set that holds a primitive's record."""
+    return resource + RECORD_SET_SUFFIX
+
+
+def directory_key(pgdata: str) -> str:
+    """Return a checksum of the path of a data directory."""
+    return f"{crc32(pgdata.rstrip('/').encode(errors='replace')):08x}"
+
+
+def former_name(orphans: Mapping[str, str], system_id: str, pgdata: str) -> str:
+    """Return the ID that a database had before its resource was renamed, or "".
+
+    `orphans` has the records whose resource no longer exists, by that resource's ID. The system identifier selects the
+    record. A node without data has none and uses the path instead, so that it does not create a new database.
+    """
+    found = [
+        (record.lineage, record.generation, name)
+        for name, text in orphans.items()
+        if (record := parse_record(text))
+        and (record.system_id == system_id if system_id else record.directory == directory_key(pgdata))
+    ]
+    return max(found)[2] if found else ""
 
 
 def report_name(resource: str) -> str:
@@ -187,6 +215,7 @@ def parse_record(text: str) -> Record | None:
             lineage=int(fields.get("lineage", 0)),
             forced_from=int(fields.get("forced_from", 0)),
             used_timeline=int(fields.get("used_timeline", 0)),
+            directory=fields.get("directory", ""),
         )
     except (KeyError, ValueError):
         return None
@@ -210,6 +239,7 @@ def parse_report(text: str) -> Report | None:
             is_misconfigured="misconfigured" in fields,
             is_repair_blocked="blocked" in fields,
             addresses=_list(fields.get("addresses", "")),
+            checkpoint=_position(fields["checkpoint"]) if "checkpoint" in fields else None,
         )
     except (KeyError, ValueError):
         return None

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from cib.typed_views.claims import SAVED_SET
 from crmd.client import names_server
 from crmsh.invocation.cib_selection import file_backend
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
@@ -102,8 +101,6 @@ def show(session: ShellSession, arguments: list[str]) -> None:
     if form == "json":
         session.out(as_json.json_of(chosen, obscure))
         return
-    if SAVED_SET not in terms:  # The cluster maintains this set, and a load keeps it.
-        chosen = [each for each in chosen if each.get("id") != SAVED_SET]
     if session.out_stream.isatty():  # an export must load without a change
         chosen = [without_empty_sets(each) for each in chosen]
     session.out(text_of(copy, chosen, session.style, obscure))

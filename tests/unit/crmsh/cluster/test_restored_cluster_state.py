@@ -26,6 +26,11 @@ def cib_with(*lines: str, resources: str = DRBD) -> str:
     return copy.text
 
 
+def record(primary: str) -> str:
+    text = f"generation={primary[1]} primary={primary} holders={primary}:x floor=1:0/10 system=7"
+    return f'property pg-replication-record: pg_REPL_INFO="{text}"'
+
+
 def state(primary: str) -> list[str]:
     if not primary:
         return []
@@ -33,6 +38,7 @@ def state(primary: str) -> list[str]:
         DRBD_FENCE.format(primary),
         f"node {primary} attributes master-disk=1001 db-data-status=LATEST",
         f"property replication: db_REPL_INFO={primary}",
+        record(primary),
     ]
 
 
@@ -116,10 +122,39 @@ def test_a_change_of_agent_state_alone_is_reported_as_not_undone(files: tuple[Pa
     assert cib.read_text() == current
 
 
-def test_load_update_warns_when_it_overrides_agent_state(files: tuple[Path, Path]) -> None:
+def test_load_update_keeps_agent_state(files: tuple[Path, Path]) -> None:
     old, cib = files
-    old.write_text("node n1 attributes master-disk=5")
-    cib.write_text(cib_with(*state("n1")))
+    old.write_text(f"node n1 attributes master-disk=5\n{record('n2')}")
+    cib.write_text(current := cib_with(*state("n1")))
     ran = run(cib, f"configure load update {old}")
-    assert "overrides master-disk=1001 of n1" in ran.err
-    assert (["n1"], "master-disk", "5") in values(ran.cib)
+    assert "master-disk=5 of n1 is not restored" in ran.err
+    assert values(ran.cib) == values(current)
+
+
+@pytest.mark.parametrize("in_file", ["", record("n2")], ids=["omitted", "saved by 1.2"])
+def test_apply_finds_no_difference_in_a_replication_record(files: tuple[Path, Path], in_file: str) -> None:
+    old, cib = files
+    cib.write_text(cib_with(record("n1")))
+    run(cib, f"configure save {old}")
+    old.write_text(old.read_text() + in_file)
+    run(cib, f"configure apply {old}")
+    ran = run(cib, f"configure apply --check {old}")
+    assert (ran.failed, "REPL_INFO" in ran.out + ran.err, "primary=n1" in ran.cib) == (False, False, True)
+
+
+@pytest.mark.parametrize("command", ["save -", "save xml -", "show", "show xml", "show json", "show type:property"])
+def test_exports_omit_replication_records(files: tuple[Path, Path], command: str) -> None:
+    _, cib = files
+    cib.write_text(cib_with(record("n1"), "property placement-strategy=balanced"))
+    shown = run(cib, f"configure {command}").out
+    assert ("balanced" in shown, "REPL_INFO" in shown) == (True, False)
+    assert "pg_REPL_INFO" in run(cib, "configure show pg-replication-record").out
+
+
+def test_only_a_deletion_by_name_discards_a_replication_record(files: tuple[Path, Path]) -> None:
+    _, cib = files
+    cib.write_text(cib_with(record("n1")))
+    edited = run(cib, "configure property pg-replication-record: pg_REPL_INFO=n2")
+    assert (edited.failed, "the cluster maintains it" in edited.err) == (True, True)
+    assert "pg_REPL_INFO" in run(cib, "configure erase", force=True).cib
+    assert "pg_REPL_INFO" not in run(cib, "configure delete pg-replication-record", force=True).cib
