@@ -34,7 +34,7 @@ def _start(instance: Instance) -> Exit:
     instance.installation.create_directories()
     old = instance.memory
     instance.memory = Memory(
-        is_started=True, token=old.token, fingerprint=old.fingerprint, resumes_with=old.resumes_with,
+        is_started=True, was_stopped=True, token=old.token, fingerprint=old.fingerprint, resumes_with=old.resumes_with,
         has_declared=old.has_declared, addresses=old.addresses, source=old.source,
     )  # fmt: skip
     deadline = time.monotonic() + min(_START_S, instance.remaining_s / 2)
@@ -62,7 +62,7 @@ def _stop(instance: Instance) -> Exit:
             if instance.config.has_role() and not instance.data.has_unfinished_restore():
                 upkeep.take_over_backlog(instance)
             upkeep.archive_backlog(instance)
-        instance.cluster.publish(Report(State.STOPPED, instance.memory.token), "")
+        instance.cluster.publish(instance.with_checkpoint(Report(State.STOPPED, instance.memory.token)), "")
     return Exit.OK
 
 
@@ -114,10 +114,21 @@ def _monitor(instance: Instance) -> Exit:
         return role
     _note_changes(instance, was_unmonitored=True)  # A probe follows maintenance.
     role = _role(instance)
-    # Without a score, a location constraint would make the scheduler demote the primary in favour of this node.
-    if role is Exit.NOT_RUNNING and instance.cluster.refresh() and instance.node not in instance.cluster.reports:
-        instance.cluster.set_score(instance.node, NEVER)
+    if role is Exit.NOT_RUNNING and instance.cluster.refresh():
+        _report_stopped_data(instance)
     return role
+
+
+def _report_stopped_data(instance: Instance) -> None:
+    """Publish how far the data has advanced, because a node in standby may have the latest copy."""
+    cluster = instance.cluster
+    published = cluster.reports.get(instance.node)
+    if published is None:
+        # Without a score, a location constraint would make the scheduler demote the primary in favour of this node.
+        cluster.set_score(instance.node, NEVER)
+    report = instance.with_checkpoint(Report(State.STOPPED, published.token if published else ""))
+    if published.state is State.STOPPED if published else report.checkpoint:
+        cluster.publish(report, "")
 
 
 def _may_be_restarting(instance: Instance) -> bool:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from cib.editing.replication_records import stored_records
 from cib.tree.xml import Element
 from cib.values.scalars import is_false
 from crmd.client import Client
-from crmsh.tools.xpath_queries import elements_at
+from crmsh.tools.xpath_queries import elements_at, literal
 from ocf.lib.cluster_state import ClusterState, NodeState
+from ocf.postgres.records import record_name
 
 _FENCING_OPTIONS = ("fencing-enabled", "stonith-enabled")
 
@@ -35,6 +37,7 @@ def read_state(client: Client, names: Collection[str]) -> ClusterState:
             is_remote=is_remote,
             attributes=_values(entry, names) | _values(transient.get(status.get("id")), names),
         )
+    records = {resource: each.text for resource, each in stored_records(options).items()}
     fencing = _values(options, _FENCING_OPTIONS).values()
     return ClusterState(
         view=before.view if client.state().view == before.view else 0,
@@ -43,7 +46,18 @@ def read_state(client: Client, names: Collection[str]) -> ClusterState:
         has_fencing=not fencing or not all(map(is_false, fencing)),
         nodes=nodes,
         properties=_values(options, names),
+        records=records,
+        orphans={} if any(record_name(each) in names for each in records) else _orphans(client, records),
     )
+
+
+def _orphans(client: Client, records: dict[str, str]) -> dict[str, str]:
+    path = "/cib/configuration/resources//primitive[@id={}]"
+    return {
+        resource: text
+        for resource, text in records.items()
+        if not elements_at(client, path.format(literal(resource)), "primitive", no_children=True)
+    }
 
 
 def _values(holder: Element | None, names: Collection[str]) -> dict[str, str]:

@@ -29,7 +29,7 @@ def about_conflicts(replicas: Sequence[Replica]) -> Iterator[Finding]:
     is_replaced = any(each.state is State.REFUSED and each.is_unsupervised for each in reports.values())
     if not is_replaced and not any(each.conflicts for each in reports.values()):
         return
-    choices = [node for node, each in reports.items() if each.position or each.system_id]
+    choices = [node for node, each in reports.items() if each.position or (each.system_id and not each.checkpoint)]
     commands = " or ".join(f"'crm resource force-promote {name} {node}'" for node in choices)
     yield Finding.of(
         WRONG,

@@ -11,10 +11,11 @@ from manage.actions.edit_configuration import ActionError
 from manage.actions.move_constraints import checked_node
 from manage.actions.resource_parameters import find_resource
 from manage.cib_backend import Backend
+from manage.configuration.postgresql_record import find_record
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import AttributeSet, Pair, Properties
 from ocf.postgres import records
-from ocf.postgres.promotion_rules import PRIMARY_SCORE, after_forced_promotion
+from ocf.postgres.promotion_rules import NEVER, PRIMARY_SCORE, after_forced_promotion
 from ocf.postgres.records import Record, Report, State
 
 
@@ -24,29 +25,30 @@ class ForcedPromotion(Struct, frozen=True):
     primitive: str
     record: Record
     risks: tuple[str, ...]
+    record_owner: str
+    """The primitive under whose ID the current record is stored."""
 
 
 def plan_forced_promotion(copy: WorkingCopy, resource: str, node: str) -> ForcedPromotion:
     """Check that an instance can be promoted by force, and describe the risks. Raises ActionError."""
     primitive, node = _primitive(copy, resource), checked_node(copy, node)
-    pair = copy.cib.find(f"configuration/crm_config/*/nvpair[@name='{records.record_name(primitive)}']")
-    record = None if pair is None else records.parse_record(pair.get("value", ""))
     reports = _reports(copy, primitive)
     for name, report in reports.items():
         if report.state is State.PRIMARY:
             text = f"'{resource}' has a primary on {name}. For a switchover, run 'crm resource move {resource} {node}'"
             raise ActionError(exit_codes.ERROR, f"{text}. If {name} is lost, it must be fenced first")
     own = reports.get(node, Report(State.STOPPED))
+    owner, record = find_record(copy, primitive, own.system_id)
     if own.state is State.REFUSED and own.system_id:
         replacement = (
             f"{node} has another database than the recorded one, for example after pg_upgrade",
             "any data that is only in the recorded database will be lost. Other nodes keep it until you move it away",
         )
-        return ForcedPromotion(primitive, after_forced_promotion(record, node, reports), replacement)
+        return ForcedPromotion(primitive, after_forced_promotion(record, node, reports), replacement, owner)
     if own.position is None:
         text = f"'{resource}' cannot be promoted on {node}, where its state is '{own.state}'"
         raise ActionError(exit_codes.ERROR, f"{text}. The instance must be running and have replayed its WAL")
-    if record is not None and record.vouches_for(node, own.token):
+    if record is not None and record.vouches_for(node, own.token) and _score(copy, primitive, node) != NEVER:
         text = f"'{resource}' needs no force on {node}. To see why it is not promoted, run 'crm explain {resource}'"
         raise ActionError(exit_codes.ERROR, text)
     risks = [f"all commits after {own.position}, where the WAL on {node} ends, will be lost, even acknowledged ones"]
@@ -66,13 +68,15 @@ def plan_forced_promotion(copy: WorkingCopy, resource: str, node: str) -> Forced
         and (name in own.conflicts or each.conflicts)
     ]
     risks.append("nodes with newer data will rename their data directory to PGDATA.old-TIME and clone the new primary")
-    return ForcedPromotion(primitive, after_forced_promotion(record, node, reports), tuple(risks))
+    return ForcedPromotion(primitive, after_forced_promotion(record, node, reports), tuple(risks), owner)
 
 
 def force_promotion(copy: WorkingCopy, plan: ForcedPromotion) -> None:
     """Write the planned record. Raise ActionError if the situation has changed since the user saw the risks."""
     if plan_forced_promotion(copy, plan.primitive, plan.record.primary) != plan:
         raise ActionError(exit_codes.TRY_AGAIN, f"the state of '{plan.primitive}' has changed. Repeat the command")
+    if plan.record_owner != plan.primitive:
+        copy.document.remove(copy.find_all(records.record_set_name(plan.record_owner))[0])
     pairs = (Pair(records.record_name(plan.primitive), str(plan.record)),)
     attributes = AttributeSet("property", id=records.record_set_name(plan.primitive), pairs=pairs)
     copy.put(Properties("property", attributes), update=True)
@@ -95,6 +99,11 @@ def _primitive(copy: WorkingCopy, resource: str) -> str:
         text = f"'{resource}' cannot be promoted by force: expected one ocf:pacekeeper:postgresql resource"
         raise ActionError(exit_codes.ERROR, text)
     return found[0]
+
+
+def _score(copy: WorkingCopy, primitive: str, node: str) -> str:
+    path = "string(status/node_state[@uname=$node]/transient_attributes/*/nvpair[@name=$name]/@value)"
+    return str(copy.cib.xpath(path, node=node, name=promotion_score_name(primitive)))
 
 
 def _reports(copy: WorkingCopy, primitive: str) -> dict[str, Report]:

@@ -15,6 +15,7 @@ from ipc import exit_codes
 from ipc.access.secret_masking import masked_text
 from ipc.transport.safe_decoding import from_json
 from manage.actions.node_inspection import inspect_node
+from manage.configuration.postgresql_record import find_record
 from manage.configuration.working_copy import WorkingCopy
 from ocf import postgresql
 from ocf.agent import Call
@@ -86,14 +87,13 @@ def check_database(copy: WorkingCopy, resource: str) -> Checked:
     if primary not in facts:
         return Checked(tuple(problems), tuple(warnings))
     problems += _differences(facts, primary, parameters["pgdata"])
-    pair = copy.cib.find(f"configuration/crm_config/*/nvpair[@name='{records.record_name(resource)}']")
-    record = None if pair is None else records.parse_record(pair.get("value", ""))
+    owner, record = find_record(copy, resource, facts[primary].system_id, parameters["pgdata"])
     is_current = record is not None and record.system_id == facts[primary].system_id
     if not is_current and any(each.was_replicated for each in facts.values()):
         command = f"crm resource force-promote {resource}s {primary}"
         warnings.append(f"the database was replicated before, so its first promotion needs '{command}'")
-    is_outdated = not is_current and copy.find(records.record_set_name(resource)) is not None
-    return Checked(tuple(problems), tuple(warnings), (records.record_set_name(resource),) if is_outdated else ())
+    is_outdated = not is_current and copy.find(records.record_set_name(owner)) is not None
+    return Checked(tuple(problems), tuple(warnings), (records.record_set_name(owner),) if is_outdated else ())
 
 
 def _ask(copy: WorkingCopy, query: PreflightQuery) -> Preflight | ClientError:

@@ -27,6 +27,10 @@ class ClusterState(Struct, frozen=True):
     has_fencing: bool
     nodes: dict[str, NodeState]
     properties: dict[str, str] = {}
+    records: dict[str, str] = {}
+    """The replication records of the `postgresql` agent, by resource."""
+    orphans: dict[str, str] = {}
+    """Those of `records` whose resource was renamed or deleted. Empty if a requested property is a record."""
 
     @property
     def is_only_partition(self) -> bool:

@@ -3,11 +3,13 @@
 import sys
 
 import msgspec
+from msgspec.structs import replace
 
 from ipc.text.xml_escaping import quote_xml_attribute
 from ocf.lib.cluster_state import ClusterState
 from ocf.lib.cluster_tools import call_tool, tool_output
 from ocf.postgres import records
+from ocf.postgres.data_directory import DataDirectory
 from ocf.postgres.promotion_rules import is_final
 from ocf.postgres.records import Record, Report
 
@@ -19,9 +21,13 @@ _UNKNOWN = ClusterState(view=0, is_quorate=False, accepts_changes=False, has_fen
 class Cluster:
     """The cluster's state at the last `refresh`, plus this action's own updates."""
 
-    def __init__(self, resource: str, node: str) -> None:
+    def __init__(self, resource: str, node: str, data: DataDirectory, pgdata: str) -> None:
         self._resource = resource
         self._node = node
+        self._data = data
+        self._pgdata = pgdata
+        self.record_owner = resource
+        """The resource ID under which the record is stored. After a rename, the next write updates it."""
         self._record, self._report = records.record_name(resource), records.report_name(resource)
         self._note, self._score, self._address = (
             records.note_name(resource),
@@ -37,13 +43,17 @@ class Cluster:
             self.state = msgspec.json.decode(tool_output("crm_node", "--state", names), type=ClusterState)
         except msgspec.DecodeError:
             self.state = _UNKNOWN
+        self.record_owner = self._resource
+        if self._resource not in self.state.records and self.state.orphans:
+            former = records.former_name(self.state.orphans, self._data.system_id(), self._pgdata)
+            self.record_owner = former or self._resource
         own = self.state.nodes.get(self._node)
         return bool(self.state.view) and own is not None and own.has_joined
 
     @property
     def record(self) -> Record | None:
         """The replication record."""
-        return records.parse_record(self.state.properties.get(self._record, ""))
+        return records.parse_record(self.state.records.get(self.record_owner, ""))
 
     @property
     def reports(self) -> dict[str, Report]:
@@ -66,17 +76,20 @@ class Cluster:
 
     def write_record(self, record: Record) -> str:
         """Replace the record by compare-and-swap. Return "" if the write is final, or the reason."""
-        before, old = self.state, self.state.properties.get(self._record)
+        before, old = self.state, self.state.records.get(self.record_owner)
         if not before.is_only_partition:
             return "waiting for quorum or for the fencing of a lost node"
+        record = replace(record, directory=records.directory_key(self._pgdata))
         name = records.record_set_name(self._resource)
         pair = f'<nvpair id="{name}-{self._record}" name="{self._record}" value={quote_xml_attribute(str(record))}/>'
+        xml = f'<cluster_property_set id="{name}">{pair}</cluster_property_set>'
+        current = f"/cib/configuration/crm_config/*[@id='{records.record_set_name(self.record_owner)}']"
         if old is None:
-            xml = f'<cluster_property_set id="{name}">{pair}</cluster_property_set>'
             request = ["--modify", "--allow-create", "--scope", "crm_config", "--xml-text", xml]
+        elif self.record_owner == self._resource:
+            request = ["--replace", "--xpath", f"{current}/nvpair[@value='{old}']", "--xml-text", pair]
         else:
-            path = f"/cib/configuration/crm_config/*/nvpair[@name='{self._record}'][@value='{old}']"
-            request = ["--replace", "--xpath", path, "--xml-text", pair]
+            request = ["--replace", "--xpath", f"{current}[nvpair/@value='{old}']", "--xml-text", xml]
         if not before.accepts_changes and self.record and self.record.listed == record.listed == {self._node}:
             request.append("--force")  # A node that started alone gets here only after a forced promotion.
         if error := call_tool("cibadmin", *request):

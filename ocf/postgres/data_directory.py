@@ -59,6 +59,10 @@ class DataDirectory:
         """Return whether a primary has written its last WAL record."""
         return self._state() == _SHUT_DOWN
 
+    def last_checkpoint(self) -> Position:
+        """Return a position that the WAL has reached, without reading the WAL. Raises OSError."""
+        return Position(self.timeline(), int.from_bytes(self._control()[32:40], sys.byteorder))
+
     def _state(self) -> int:
         return int.from_bytes(self._control()[16:20], sys.byteorder)
 

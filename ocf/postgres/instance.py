@@ -6,8 +6,9 @@ from contextlib import suppress
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
-from ocf.agent import Call
+from ocf.agent import AgentError, Call
 from ocf.postgres import config_copy, config_files
 from ocf.postgres.access_rules import AccessRules
 from ocf.postgres.archive_backlog import ArchiveBacklog
@@ -42,6 +43,8 @@ class Memory(Struct, omit_defaults=True):
 
     is_started: bool = False
     is_promoted: bool = False
+    was_stopped: bool = False
+    """Whether the instance has seen no running primary since its start."""
     expects_server: bool = False
     """False while the agent itself keeps the server down, for example during a clone."""
     postmaster: Process | None = None
@@ -95,7 +98,7 @@ class Instance:
         self.backlog = ArchiveBacklog(installation)
         self.queries = Queries(installation)
         self.jobs = RepairJobs(installation, self.data)
-        self.cluster = Cluster(installation.resource, self.node)
+        self.cluster = Cluster(installation.resource, self.node, self.data, call.text("pgdata"))
         self.notes: list[str] = []
         """The sentences to publish with the next report."""
         self.warnings: list[str] = []
@@ -171,7 +174,25 @@ class Instance:
         if report.position and any(each.is_unsupervised for each in reports.values()):
             includes = [name for name, each in reports.items() if self._includes(report, each)]
             wal = OwnWal(self.data.wal(0).history, includes)
-        return judge(self.node, cluster.record, reports, initial, is_cib_current=cluster.state.accepts_changes, wal=wal)
+        return judge(
+            self.node,
+            cluster.record,
+            reports,
+            initial,
+            is_cib_current=cluster.state.accepts_changes,
+            was_stopped=self.memory.was_stopped,
+            wal=wal,
+        )
+
+    def with_checkpoint(self, report: Report) -> Report:
+        """Add the data's last checkpoint to a report, if the data is an intact copy of the recorded database."""
+        data, record = self.data, self.cluster.record
+        with suppress(AgentError, OSError):
+            is_recorded = record is not None and data.system_id() == record.system_id
+            if is_recorded and not (data.is_marked() or data.has_unfinished_restore() or self.jobs.is_damaged()):
+                checkpoint = data.last_checkpoint()
+                return replace(report, checkpoint=checkpoint, system_id=data.system_id(), lineage=data.lineage())
+        return report
 
     def _includes(self, own: Report, other: Report) -> bool:
         if own.position is None or other.position is None or other.position.lsn > own.position.lsn:

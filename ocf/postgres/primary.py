@@ -56,6 +56,7 @@ def promote(instance: Instance) -> None:
     if not server.postmaster():
         fail(Exit.GENERIC, server.exit_reason())
     memory.resumes_with = instance.config.standby_names()
+    memory.was_stopped = False
     instance.publish(Report(State.PRIMARY, memory.token, addresses=memory.addresses), PRIMARY_SCORE)
 
 

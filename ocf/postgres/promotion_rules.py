@@ -41,17 +41,21 @@ def judge(
     initial_primary: str,
     *,
     is_cib_current: bool,
+    was_stopped: bool = False,
     wal: OwnWal = _NOT_COMPARED,
 ) -> Verdict:
     """Decide whether the instance on `node` may be promoted. `reports` includes its own report.
 
-    `wal` is needed only if an instance is unsupervised.
+    `was_stopped` means that the instance has seen no primary since its start. `wal` is needed only if an instance is
+    unsupervised.
     """
     own = reports[node]
     if own.is_misconfigured:
         return Verdict(NEVER, "PostgreSQL rejects its configuration files")
-    if record is not None and record.vouches_for(node, own.token):
-        return Verdict(PRIMARY_SCORE if record.primary == node else HOLDER_SCORE)
+    if record is not None and record.vouches_for(node, own.token) and not _is_outdated(node, record, reports):
+        if record.primary == node:  # No other copy can be ahead on the primary's own timeline.
+            return Verdict(PRIMARY_SCORE)
+        return _holder_after_stop(node, reports) if was_stopped else Verdict(HOLDER_SCORE)
     if own.position is None or any(each.state is State.PRIMARY for each in reports.values()):
         return Verdict(NEVER)
     if not is_cib_current:
@@ -65,6 +69,24 @@ def judge(
     if reason := reason or _recovering_instances(reports) or _newer_instances(node, reports):
         return Verdict(NEVER, reason)
     return Verdict(_FORMER_PRIMARY_SCORE if record is None or record.primary == node else _COMPARED_SCORE)
+
+
+def _is_outdated(node: str, record: Record, reports: Mapping[str, Report]) -> bool:
+    """Return whether another instance's data stems from a promotion that the record does not know."""
+    return bool(record.floor.timeline) and any(
+        name != node
+        and not reports[name].is_unsupervised
+        and (lineage, position.timeline) > (record.lineage, record.floor.timeline)
+        for name, (lineage, position) in _ranks(record.system_id, reports).items()
+    )
+
+
+def _holder_after_stop(node: str, reports: Mapping[str, Report]) -> Verdict:
+    """Compare a holder with all copies that are present. The primary may have continued during the holder's stop."""
+    if reports[node].position is None:
+        return Verdict(NEVER)
+    reason = _recovering_instances(reports) or _newer_instances(node, reports)
+    return Verdict(NEVER, reason) if reason else Verdict(HOLDER_SCORE)
 
 
 def _conflicts(node: str, record: Record, reports: Mapping[str, Report], includes: Collection[str]) -> tuple[str, ...]:
@@ -134,12 +156,17 @@ def _newer_instances(node: str, reports: Mapping[str, Report]) -> str:
 
 
 def _ahead_of(node: str, reports: Mapping[str, Report]) -> list[str]:
-    ranks = {
-        name: (each.lineage or 0, each.position)
-        for name, each in reports.items()
-        if each.position and each.system_id == reports[node].system_id
-    }
+    ranks = _ranks(reports[node].system_id, reports)
     return sorted(name for name, rank in ranks.items() if rank > ranks[node])
+
+
+def _ranks(system_id: str, reports: Mapping[str, Report]) -> dict[str, tuple[int, Position]]:
+    """Return the lineage of each copy of a database, and the position that the copy is known to have reached."""
+    return {
+        name: (each.lineage or 0, position)
+        for name, each in reports.items()
+        if (position := each.position or each.checkpoint) and each.system_id == system_id
+    }
 
 
 def with_holders(record: Record, holders: dict[str, str]) -> Record:

@@ -43,7 +43,7 @@ def obtain_data(instance: Instance, record: Record | None) -> Report:
     if is_new and initial not in cluster.state.nodes:
         instance.notes.append(f"initial_primary is {initial!r}, expected the node that has or creates the database")
     elif (last := cluster.record) and all(_is_empty(instance, node) for node in last.listed):
-        command = f"crm configure delete {record_set_name(instance.installation.resource)}"
+        command = f"crm configure delete {record_set_name(cluster.record_owner)}"
         instance.notes.append(f"no node has the data. Mount or restore it. To create a new database, run '{command}'")
     elif not is_new or initial != instance.node or not instance.data.is_empty():
         instance.notes.append("waiting for a primary to clone")

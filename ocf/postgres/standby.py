@@ -63,6 +63,8 @@ def maintain(instance: Instance) -> Report | None:
         report = replace(report, lineage=instance.data.lineage(), system_id=system_id)
     elif record is not None and report.position:
         report = replace(report, generation=record.generation)
+    elif report.state in (State.STARTING, State.STANDBY) and not _record_with_primary(instance):
+        report = instance.with_checkpoint(report)
     verdict = instance.verdict(report)
     if verdict.reason:
         instance.notes.append(f"not promoted: {verdict.reason}")
@@ -158,6 +160,7 @@ def _choose_source(instance: Instance, record: Record | None) -> None:
     host = cluster.host_of(record.primary) if record and may_follow else ""
     if record is not None:
         instance.memory.resumes_with, instance.memory.source = None, record.primary
+        instance.memory.was_stopped = False
         try:
             upkeep.take_over_backlog(instance)
         except OSError as error:

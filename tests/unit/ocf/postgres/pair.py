@@ -13,6 +13,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from cib.editing.replication_records import restore_records, stored_records
+from cib.errors import CibError
+from cib.operations import Request, apply_requests
+from cib.typed_views.empty_cib import empty_document
 from ocf.agent import Exit
 from ocf.lib.cluster_state import ClusterState, NodeState
 from ocf.postgres import cluster
@@ -43,7 +47,9 @@ class Node:
         meta = {"on_node": self.name, "timeout": 60000, "interval": 2000, "name": action} | meta
         environment = {f"OCF_RESKEY_{name}": str(value) for name, value in parameters.items()}
         environment |= {f"OCF_RESKEY_CRM_meta_{name}": str(value) for name, value in meta.items()}
-        return AGENT.run(action, environment | {"OCF_RESOURCE_INSTANCE": "db", "HA_RSCTMP": str(self.home / "run")})
+        return AGENT.run(
+            action, environment | {"OCF_RESOURCE_INSTANCE": self.pair.resource, "HA_RSCTMP": str(self.home / "run")}
+        )
 
     def probe(self):
         return self.act("monitor", interval=0)
@@ -74,49 +80,76 @@ class Node:
 
     @property
     def score(self):
-        return self.attributes.get("master-db", NEVER)
+        return self.attributes.get(f"master-{self.pair.resource}", NEVER)
 
     @property
     def note(self):
-        return self.attributes.get("db-note", "")
+        return self.attributes.get(f"{self.pair.resource}-note", "")
 
     @property
     def report(self):
-        return parse_report(self.attributes["db-state"])
+        return parse_report(self.attributes[f"{self.pair.resource}-state"])
 
 
 class Pair:
     def __init__(self, directory, bindir):
         self.directory, self.bindir = directory, bindir
-        self.properties, self.parameters, self.settings = {}, {}, ""
+        self.cib = empty_document()
+        self.resource = "db"
+        self.parameters = {}
+        self.settings = ""
         network = f"127.{random.SystemRandom().randrange(1, 255)}.{os.getpid() % 255}"
         with socket.create_server(("127.0.0.1", 0)) as unused:
             self.port = unused.getsockname()[1]
         self.a, self.b = self.nodes = Node(self, "a", f"{network}.1"), Node(self, "b", f"{network}.2")
 
     @property
+    def records(self):
+        return {name: each.text for name, each in stored_records(self.cib.section("crm_config")).items()}
+
+    @property
     def record(self):
-        return parse_record(self.properties["db_REPL_INFO"])
+        return parse_record(self.records[self.resource])
+
+    @record.setter
+    def record(self, record):
+        """Replace or delete the record without the controller's checks, as a restored backup does."""
+        restore_records(self.cib, {})
+        if record is not None:
+            content = self.cib.add(
+                self.cib.section("crm_config"), "cluster_property_set", {"id": "db-replication-record"}
+            )
+            self.cib.add(content, "nvpair", {"id": "record", "name": "db_REPL_INFO", "value": str(record)})
+
+    def rename(self, resource):
+        self.resource = resource
+        for each in self.nodes:
+            each.attributes[f"{resource}-address"] = each.address
 
     def tool_output(self, *_command):
         nodes = {each.name: NodeState(True, True, False, attributes=each.attributes) for each in self.nodes}
-        return msgspec.json.encode(ClusterState(1, True, True, True, nodes, self.properties))
+        orphans = {name: text for name, text in self.records.items() if name != self.resource}
+        return msgspec.json.encode(ClusterState(1, True, True, True, nodes, {}, self.records, orphans))
 
     def call_tool(self, tool, *words):
         if tool == "attrd_updater":
             attributes = getattr(self, words[4]).attributes
             attributes[words[1]] = words[2].partition("=")[2]
             return ""
-        if "--xpath" in words and f"[@value='{self.properties['db_REPL_INFO']}']" not in words[2]:
-            return "no such element"
-        self.properties["db_REPL_INFO"] = words[-1].partition('value="')[2].partition('"')[0]
+        request = Request("modify", section="crm_config", xml=words[-1].encode(), allow_create=True)
+        if "--xpath" in words:
+            request = Request("replace", xpath=words[2], xml=request.xml)
+        try:
+            apply_requests(self.cib, [request])
+        except CibError as error:
+            return error.text
         return ""
 
     def until(self, condition, *nodes):
         """Run the monitors of the given nodes, or of both, until a condition holds."""
         deadline = time.monotonic() + 60
         while not condition():
-            assert time.monotonic() < deadline, [self.properties, *(each.attributes for each in self.nodes)]
+            assert time.monotonic() < deadline, [self.records, *(each.attributes for each in self.nodes)]
             for each in nodes or self.nodes:
                 assert each.check() == Exit.OK
             time.sleep(0.05)

@@ -25,7 +25,7 @@ def pair():
 
 def force(pair, node):
     reports = {each.name: each.report for each in pair.nodes}
-    pair.properties["db_REPL_INFO"] = str(after_forced_promotion(pair.record, node.name, reports))
+    pair.record = after_forced_promotion(pair.record, node.name, reports)
 
 
 def test_a_standby_that_lacks_commits_is_not_promoted(pair):
@@ -38,6 +38,59 @@ def test_a_standby_that_lacks_commits_is_not_promoted(pair):
     pair.until(lambda: b.report.position, b)
     assert b.act("promote") == Exit.GENERIC
     assert b.sql("select pg_is_in_recovery()") == "t"
+
+
+def test_an_outdated_record_does_not_promote_the_former_primary(pair):
+    a, b = pair.nodes
+    outdated = pair.record
+    a.act("demote")
+    a.act("stop")
+    assert b.act("promote") == Exit.OK
+    pair.until(lambda: pair.record.listed == {"b"}, b)
+    b.sql("insert into t values (2)")
+    b.act("stop")
+    pair.record = outdated
+    b.attributes.pop("db-state")  # The node has restarted in standby.
+    assert b.probe() == Exit.NOT_RUNNING
+    a.act("start")
+    assert (a.score, a.act("promote")) == (NEVER, Exit.GENERIC)
+    b.act("start")
+    pair.promote(b)
+    pair.until(lambda: a.sql("select count(*) from t") == "2")
+
+
+def test_an_outdated_record_does_not_promote_a_stopped_standby(pair):
+    a, b = pair.nodes
+    outdated = pair.record
+    b.act("stop")
+    pair.until(lambda: pair.record.listed == {"a"}, a)
+    a.sql("insert into t values (2)")
+    a.act("stop")
+    pair.record = outdated
+    b.act("start")
+    pair.until(lambda: "there is newer data on a" in b.note, b)
+    assert b.act("promote") == Exit.GENERIC
+
+
+def test_a_stopped_standby_with_all_data_takes_over_from_a_stopped_primary(pair):
+    a, b = pair.nodes
+    a.act("demote")
+    pair.everywhere("stop")
+    b.act("start")
+    pair.until(lambda: b.score != NEVER, b)
+    assert b.act("promote") == Exit.OK
+
+
+def test_a_renamed_database_keeps_its_record(pair):
+    a, b = pair.nodes
+    a.act("demote")
+    pair.everywhere("stop")
+    generation = pair.record.generation
+    pair.rename("orders")
+    pair.everywhere("start")
+    pair.promote(b)
+    assert (list(pair.records), pair.record.generation > generation) == (["orders"], True)
+    assert a.sql("select count(*) from t") == "1"
 
 
 def test_a_primary_that_is_restarted_by_hand_replicates_and_keeps_running(pair, monkeypatch):
@@ -115,6 +168,7 @@ def test_a_rewind_keeps_the_removed_wal_and_the_node_s_settings(pair):
     b.act("stop")
     a.sql("alter system set work_mem = '77MB'", "set synchronous_commit = local", "create table u as select 'precious'")
     a.act("stop")
+    del a.attributes["db-state"]  # The node is lost. Otherwise its later data would prevent the promotion.
     b.act("start")
     assert b.act("promote") == Exit.OK
     a.act("start")
@@ -239,14 +293,14 @@ def test_an_unfinished_restore_is_left_alone(pair):
 def test_one_forced_promotion_adopts_a_database_that_was_taken_out(pair):
     a = pair.a
     pair.everywhere("stop")
-    pair.properties.clear()
+    pair.record = None
     (a.data / "standby.signal").unlink()
     a.pg_ctl("start")
     a.pg_ctl("stop")
     pair.everywhere("start")
     pair.until(lambda: all(each.report.position for each in pair.nodes))
     reports = {each.name: each.report for each in pair.nodes}
-    pair.properties["db_REPL_INFO"] = str(after_forced_promotion(None, "a", reports))
+    pair.record = after_forced_promotion(None, "a", reports)
     assert a.act("promote") == Exit.OK
 
 
@@ -257,7 +311,7 @@ def test_deleted_data_is_created_again_only_without_a_record(pair):
     pair.everywhere("start")
     pair.until(lambda: "crm configure delete db-replication-record" in pair.a.note)
     assert pair.a.report.state is State.EMPTY
-    pair.properties.clear()
+    pair.record = None
     pair.promote(pair.a)
 
 

@@ -6,7 +6,17 @@ from msgspec.structs import replace
 from ocf.postgres import config_text, hba_text
 from ocf.postgres.hba_text import Block
 from ocf.postgres.promotion_rules import NEVER, OwnWal, after_unsupervised_run, judge
-from ocf.postgres.records import Position, Record, Report, State, parse_record, parse_report, slot_name
+from ocf.postgres.records import (
+    Position,
+    Record,
+    Report,
+    State,
+    directory_key,
+    former_name,
+    parse_record,
+    parse_report,
+    slot_name,
+)
 from ocf.postgres.repair_rules import Repair, Wal, can_send_wal, choose_repair, parse_history
 from ocf.postgres.sync_rules import Mode, Situation, Slot, is_confirmed, next_step, wait_set
 
@@ -54,6 +64,39 @@ def test_promotion_without_a_token(record, reports, reason):
     assert reason in verdict.reason
     assert (verdict.score == NEVER) == bool(reason)
     assert judge("a", record, reports, "a", is_cib_current=False).score == NEVER
+
+
+def stopped_at(timeline, lsn, **changes):
+    return replace(Report(State.STOPPED, system_id="7", checkpoint=Position(timeline, lsn)), **changes)
+
+
+@pytest.mark.parametrize(
+    ("node", "was_stopped", "other", "is_promotable"),
+    [
+        ("a", True, at(70), True),
+        ("a", True, stopped_at(3, 55), False),
+        ("a", True, stopped_at(1, 10, lineage=1), False),
+        ("a", True, stopped_at(3, 55, system_id="8"), True),
+        ("b", False, at(70), True),
+        ("b", False, stopped_at(3, 55), False),
+        ("b", False, at(70, position=Position(3, 70), is_unsupervised=True), True),
+        ("b", True, at(60), True),
+        ("b", True, at(70), False),
+        ("b", True, stopped_at(2, 55), True),
+        ("b", True, stopped_at(2, 70), False),
+        ("b", True, Report(State.STARTING), False),
+    ],
+)
+def test_a_token_does_not_outrank_later_data(node, was_stopped, other, is_promotable):
+    reports = {node: at(60, token=RECORD.holders[node]), "c": parse_report(str(other))}
+    verdict = judge(node, RECORD, reports, "a", is_cib_current=True, was_stopped=was_stopped)
+    assert (verdict.score != NEVER) == is_promotable
+
+
+def test_a_renamed_database_is_found_by_its_identifier_or_else_its_directory():
+    orphans = {"old": str(replace(RECORD, directory=directory_key("/data"))), "other": "invalid"}
+    cases = [("7", "/moved"), ("8", "/data"), ("", "/data/"), ("", "/moved")]
+    assert [former_name(orphans, *each) for each in cases] == ["old", "", "old", ""]
 
 
 @pytest.mark.parametrize(
