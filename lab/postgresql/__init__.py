@@ -4,5 +4,6 @@
 - `cluster`: a Pacekeeper cluster with fencing, and the database that the wizard creates
 - `machines`: firewall rules, disk snapshots and processes of the database nodes
 - `debian`: the soak test's database, with TLS, include files and a WAL archive
-- `faults`, `administrator`, `soak`: the soak test's faults and manual work, and its rounds and checks
+- `faults`, `administrator`, `configurations`: the soak test's faults, manual work and restored configurations
+- `soak`: its rounds and checks
 """

@@ -9,16 +9,17 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from lab.postgresql import administrator, debian, faults
+from lab.postgresql import administrator, configurations, debian, faults
 from lab.postgresql.administrator import Administrator
 from lab.postgresql.cluster import Database
+from lab.postgresql.configurations import Configurations
 from lab.postgresql.faults import Faults
 from lab.postgresql.machines import Firewall
 from lab.testbed.fault_loop import Round, RoundResult, run_rounds
 from lab.testbed.recovery_checks import NotSettled
 
 RECOVERY_S = 240.0
-KINDS = (*faults.KINDS, *administrator.KINDS)
+KINDS = (*faults.KINDS, *administrator.KINDS, *configurations.KINDS)
 
 
 class PlannedFault(NamedTuple):
@@ -50,6 +51,8 @@ def run(database: Database, planned: Sequence[PlannedFault]) -> Iterator[RoundRe
         arguments = database, firewall, primary, random.Random(fault.seed)
         if fault.kind in faults.KINDS:
             return faults.KINDS[fault.kind](Faults(*arguments))
+        if fault.kind in configurations.KINDS:
+            return configurations.KINDS[fault.kind](Configurations(*arguments))
         return administrator.KINDS[fault.kind](Administrator(*arguments))
 
     def recover(fault: PlannedFault) -> None:
