@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from itertools import takewhile
 from typing import NamedTuple
 
-from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, tag_of, text_of_comment, to_line
+from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, tag_of, text_of_comment
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, START_RETRIES, base_name
 from ipc.access.placeholders import MARK
 from ipc.access.secret_masking import (
@@ -34,6 +34,7 @@ _PROSE = ("", "description", *_AGENT_OUTPUT)
 """Only prose is searched for `password: x`. Elsewhere, a colon belongs to a name such as `secrets:0`."""
 _MAY_EMBED = re.compile(r"[= ]|://")
 _MASK = re.compile(rf"(?<!\*){re.escape(MASK)}(?!\*)")
+_HAS_MASK = f"boolean(.//@*[contains(., '{MASK}')] | .//comment()[contains(., '{MASK}')])"
 _NESTED_OBJECTS = ("primitive", "group", "clone", "master", "bundle")
 
 
@@ -107,7 +108,7 @@ def without_secrets(top: Element, patterns: tuple[str, ...] = PATTERNS, *, for_r
 
 def find_masks(top: Element) -> list[Place]:
     """Return the places in a subtree whose secret has been replaced by the mask."""
-    if MASK not in to_line(top):
+    if not is_comment(top) and not top.xpath(_HAS_MASK):
         return []
     return [place for place, value in _texts(top) if MASK in value and _is_mask(place, value)]
 
