@@ -13,13 +13,13 @@ from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.resource_parameters import (
     SET_TAGS,
     Written,
-    check_parameters,
     delete_parameter,
     find_resource,
     find_resource_for_tool,
     get_parameter,
     set_parameter,
 )
+from manage.change.single_value import check_parameters
 from manage.cib_backend import Backend
 from manage.common.option_parser import UsageError
 from manage.configuration.resource_references import constraints_of

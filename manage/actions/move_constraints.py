@@ -13,7 +13,7 @@ from msgspec import Struct
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
 from manage.actions import rolling_restart_record
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.temporary_stops import end_temporary_stops, temporary_stops
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy, advise

@@ -3,26 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
-from ipc.lazy_import import on_demand
-from manage.actions.edit_configuration import ActionError
-from manage.change.review import Review
+from manage.actions.action_error import ActionError
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.attribute_precedence import has_rule, in_order, override_notices
 from manage.configuration.sections import RESOURCES
 from manage.configuration.temporary_marks import StopMark, is_inherited
 from manage.configuration.working_copy import WorkingCopy
-
-if TYPE_CHECKING:
-    from manage.cib_backend import Backend
-    from manage.configuration import precommit_checks
-else:
-    precommit_checks = on_demand("manage.configuration.precommit_checks")
 
 SET_TAGS = ("instance_attributes", "meta_attributes", "utilization")
 
@@ -137,19 +128,6 @@ def set_parameter(
     identifier = copy.free_id(pair_id or f"{made_in}-{name}")
     copy.document.add(wanted, "nvpair", {"id": identifier, "name": name, "value": value})
     return Written(resource, name, value, identifier, made_in, made=True)
-
-
-def check_parameters(copy: WorkingCopy, backend: Backend, *, force: bool) -> list[str]:
-    """Check a single changed value as a commit would, and return the warnings. See `check_single_change`.
-
-    Unless `force` is set, raise ActionError for an error.
-    """
-    review = Review(copy, backend)
-    reports = precommit_checks.check_single_change(copy, backend, lambda: review.interrupts_service)
-    if not force and (errors := [each.sentence() for each in reports if each.severity == "error"]):
-        advice = "Nothing was changed. To make the change regardless, use 'crm -F' or 'crm_resource --force'."
-        raise ActionError(exit_codes.CONFIG, errors[0], (*errors[1:], advice))
-    return [each.sentence() for each in reports]
 
 
 def _joinable(content: Element) -> bool:

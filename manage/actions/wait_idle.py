@@ -10,7 +10,7 @@ from msgspec import Struct
 from cib.document import Document
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.cib_backend import Backend
 from manage.configuration.predicted_actions import certain_steps_of
 from manage.simulation.cluster_plan import ClusterPlan

@@ -14,13 +14,13 @@ from manage.actions.edit_configuration import ActionError, read_copy
 from manage.actions.postgresql_settings import merged_settings
 from manage.actions.resource_parameters import (
     Written,
-    check_parameters,
     delete_parameter,
     find_resource,
     get_parameter,
     set_parameter,
 )
 from manage.change.review import Review
+from manage.change.single_value import check_parameters
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 
