@@ -9,6 +9,7 @@ from contextvars import ContextVar
 from typing import Annotated
 
 import msgspec
+from msgspec.structs import replace
 
 TEXT_MAX = 120
 _NAME_MAX = 255
@@ -45,7 +46,9 @@ def intending(text: str = "", *, moved: str = "", moved_from: str = "", change_i
     """
     intent = Intent(change_id) if change_id else _current.get() or Intent(new_change_id())
     text = intent.text or (text if len(text) <= TEXT_MAX else f"{text[: TEXT_MAX - 1]}…")
-    token = _current.set(Intent(intent.id, text, moved=moved[:_NAME_MAX], moved_from=moved_from[:_NAME_MAX]))
+    if moved:
+        intent = replace(intent, moved=moved[:_NAME_MAX], moved_from=moved_from[:_NAME_MAX])
+    token = _current.set(replace(intent, text=text))
     try:
         yield
     finally:
