@@ -7,6 +7,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from ipc import exit_codes
+from ipc.change_intent import intending
 from manage.actions.edit_configuration import ActionError, edit, read_copy
 from manage.actions.move_constraints import ban_for_restart, lift_ban, move_constraints_of
 from manage.actions.resource_parameters import (
@@ -72,10 +73,11 @@ def restart(
     copy = read_copy(backend)
     instances = [name for name in names if find_resource(copy, name).get("id") != name]
     places = {name: require_active_nodes(copy, name)[0] for name in instances}
-    if whole := [name for name in names if name not in places]:
-        _restart_everywhere(backend, whole, on_progress, force, may_remove, limit_s)
-    for name, node in places.items():
-        restart_on(backend, name, node, on_progress, force=force, limit_s=limit_s)
+    with intending(f"restarted {', '.join(names)}"):
+        if whole := [name for name in names if name not in places]:
+            _restart_everywhere(backend, whole, on_progress, force, may_remove, limit_s)
+        for name, node in places.items():
+            restart_on(backend, name, node, on_progress, force=force, limit_s=limit_s)
 
 
 def require_active_nodes(copy: WorkingCopy, name: str, node: str = "") -> list[str]:

@@ -6,6 +6,7 @@ import datetime
 from collections.abc import Callable, Sequence
 
 from cib.tree.xml import children
+from ipc.change_intent import intending
 from manage.actions.edit_configuration import ActionError, edit
 from manage.actions.resource_parameters import find_resource
 from manage.actions.resource_roles import find_unmanaged
@@ -54,13 +55,14 @@ def restart_with_expiring_ban(
     for found in find_unmanaged(backend, list(names)):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
     now = datetime.datetime.now(datetime.UTC)
-    constraints = edit(backend, lambda copy: [pause(copy, name, now) for name in names])
-    if not backend.live:
-        return
-    try:
-        wait_until_idle(backend, on_progress)
-    finally:
-        edit(backend, lambda copy: _end_all(copy, constraints))
+    with intending(f"restarted {', '.join(names)}"):
+        constraints = edit(backend, lambda copy: [pause(copy, name, now) for name in names])
+        if not backend.live:
+            return
+        try:
+            wait_until_idle(backend, on_progress)
+        finally:
+            edit(backend, lambda copy: _end_all(copy, constraints))
     wait_until_idle(backend, on_progress)
 
 
