@@ -8,13 +8,26 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from cib.access.masking import without_secrets
+from cib.replication.version_history import ChainEntry
 from cib.tree.xml import parse_xml, to_line
 from console.history.cache import FileCache
-from console.history.configuration_versions import Version, archived_versions, configuration, describe_version, find
+from console.history.configuration_versions import (
+    Version,
+    archived_versions,
+    configuration,
+    describe_version,
+    find,
+    place_in_history,
+)
 from console.history.node_history_files import Missing, NodeArchive
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
+from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.undo import changed_secrets
+from manage.configuration.archived_versions import is_version
+from manage.configuration.recorded_changes import change_at, commits_of_change
 from manage.frontend.actions.catalogue import Order
+from manage.history.log_file_handle import StoredFile
 from manage.text_diff import configuration_differences
 
 _WHOLE = 1_000_000
@@ -38,16 +51,35 @@ class Changes(Struct, frozen=True):
     orders: list[Order] = field(default_factory=list)
     """The available undo and rollback actions, which can be sent to `previews`."""
     missing: list[Missing] = field(default_factory=list)
+    obstacle: str = ""
+    """Why the change cannot be undone from this version, apart from `secrets` and `in_the_way`."""
 
 
 def documents_of(archive: NodeArchive, name: str, memory: FileCache) -> Documents:
-    """Load an archived configuration and its predecessor. Raises Failure."""
-    found = find(archived_versions(archive, memory), name, archive.node)
-    before, after = (
-        configuration(archive, file, memory).to_bytes().decode() if file is not None else ""
-        for file in (found.before, found.file)
-    )
-    return Documents(describe_version(archive, found, memory), before, after, archive.masked)
+    """Load an archived configuration, and the same configuration without the change that led to it. Raises Failure."""
+    versions = archived_versions(archive, memory)
+    found = find(versions, name, archive.node)
+    version = describe_version(archive, found, memory)
+
+    def text_of(file: StoredFile | None) -> str:
+        return configuration(archive, file, memory).to_bytes().decode() if file is not None else ""
+
+    def read(entry: ChainEntry) -> bytes:
+        data = text_of(next((each.file for each in versions if each.head.version == str(entry.version)), None)).encode()
+        if not is_version(data, entry):
+            raise Failure(exit_codes.NO_SUCH, f"{archive.node} has not archived version {entry.version}")
+        return data
+
+    plain = Documents(version, text_of(found.before), text_of(found.file), archive.masked)
+    if not (place := place_in_history(archive, name)) or not plain.before:
+        return replace(plain, obstacle="the version before it was not archived" if version.skipped else "")
+    if (last := commits_of_change(archive.history, place)[-1]) != place:
+        return replace(plain, obstacle=f"the same command continued until version {archive.history[last].version}")
+    try:
+        change = change_at(archive.history, place, read)
+    except Failure as error:
+        return replace(plain, obstacle=error.text)
+    return replace(plain, before=change.before.decode(), moved=change.intent.moved, moved_from=change.intent.moved_from)
 
 
 def masked_for_peers(found: Documents) -> Documents:
@@ -72,15 +104,15 @@ def changes_in(found: Documents, current: bytes, later: Sequence[Version], missi
     """
     version = found.version
     lines = _lines(found.before.encode(), found.after.encode()) if found.before else []
-    in_the_way = clashes(found, current, later) if current else []
+    in_the_way = clashes(found, current, later) if current and not found.obstacle else []
     orders = []
-    if current and found.before and not in_the_way and not found.hidden:
+    if current and found.before and not (in_the_way or found.hidden or found.obstacle):
         orders.append(Order(UNDO_VERSION, version.version))
     if current and later:
         orders.append(Order(ROLL_BACK, version.version))
     return Changes(
         version, lines, secrets=found.hidden, in_the_way=in_the_way, later=list(later), orders=orders,
-        missing=list(missing),
+        missing=list(missing), obstacle=found.obstacle,
     )  # fmt: skip
 
 

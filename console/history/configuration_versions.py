@@ -14,6 +14,7 @@ from cib.values.version import ConfigurationVersion, has_gap
 from console.history.cache import FileCache, stamp
 from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
+from ipc.change_intent import Intent, common_intent
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.history.cib_versions import (
@@ -50,18 +51,24 @@ class Version(Struct, frozen=True):
     """The nodes that archived the version. The first has the closest predecessor."""
     unread: bool = False
     """Whether the comparison was deferred to a later request because of the size limit."""
+    change: str = ""
+    """The id of the recorded change. The versions that one command committed have the same id."""
+    intent: str = ""
+    """What the command did, such as `moved web to node2`, if it recorded that."""
 
     @property
     def title(self) -> str:
         """Return a capitalised summary of the changes, preserving the case of IDs."""
+        more = len(self.changed) - NAMED_MAX
+        text = ", ".join(self.changed[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
+        if self.intent:
+            return self.intent[:1].upper() + self.intent[1:] + (f" ({text})" if text else "")
         if not self.changed:
             return (
                 f"Version {self.version}" if self.unread
                 else "Unnamed change" if self.followed
                 else "Oldest archived version"
             )  # fmt: skip
-        more = len(self.changed) - NAMED_MAX
-        text = ", ".join(self.changed[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
         return text[:1].upper() + text[1:] if " " in self.changed[0] else f"Changed {text}"  # An id has no spaces.
 
     @property
@@ -107,9 +114,18 @@ def versions_of(
 def describe_version(archive: NodeArchive, one: ArchivedVersion, memory: FileCache, *, is_read: bool = True) -> Version:
     """Describe an archived version. Its changes are computed only if `is_read` is true."""
     head, changed = one.head, _change_descriptions(archive, one, memory) if is_read else ()
+    place = place_in_history(archive, head.version)
+    intent = Intent() if place is None else common_intent(archive.history[place].intents)
     return Version(
-        head.version, one.at, changed, one.followed, head.user, head.client, head.origin, (archive.node,), not is_read
-    )
+        head.version, one.at, changed, one.followed, head.user, head.client, head.origin, (archive.node,), not is_read,
+        intent.id, intent.text,
+    )  # fmt: skip
+
+
+def place_in_history(archive: NodeArchive, version: str) -> int | None:
+    """Return the position of a version in a node's version history, or None if the history does not list it."""
+    wanted = ConfigurationVersion.parse(version)
+    return next((place for place, entry in enumerate(archive.history) if entry.version == wanted), None)
 
 
 def _cache_key(archive: NodeArchive, one: ArchivedVersion) -> Hashable:
@@ -165,6 +181,7 @@ def all_versions(parts: Iterable[Iterable[Version]]) -> list[Version]:
             found[key] = one
             continue
         best, other = (one, known) if _knows_more(one, known) else (known, one)
+        best = best if best.change else replace(best, change=other.change, intent=other.intent)
         found[key] = replace(best, kept_by=tuple(dict.fromkeys((*best.kept_by, *other.kept_by))))
     return sorted(found.values(), key=lambda one: (ConfigurationVersion.parse(one.version), one.at), reverse=True)
 

@@ -17,6 +17,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.disk.archived_versions import ARCHIVE, HEAD_BYTES
+from cib.disk.startup_recovery import decode_record
+from cib.replication.version_history import ChainEntry
+from cib.store import RECORD
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.error_conversion import file_errors_as_failure
@@ -50,6 +53,8 @@ class NodeArchive(Struct, frozen=True):
     """Whether secrets are masked in all files."""
     console: tuple[StoredFile, ...] = ()
     """The console's journal, which records actions and rejected logins."""
+    history: tuple[ChainEntry, ...] = ()
+    """The recent configuration versions with their intents, oldest first. A report has none."""
 
 
 class Missing(Struct, frozen=True):
@@ -116,7 +121,15 @@ async def own_archive(node: str, read: Read) -> NodeArchive:
     """
     logs, inputs, archives = [await _listed(read, kind) for kind in ("log", "input", "archive")]
     own = StoredFile("journal", 0, time.time(), _opener(read, "console", "journal"))
-    return NodeArchive(node, process_zone(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))
+    versions = _by_number(each for each in archives if each.name != RECORD)
+    history = await _history(read) if len(versions) < len(archives) else ()
+    return NodeArchive(node, process_zone(), _by_age(logs), _by_age(inputs), versions, False, (own,), history)
+
+
+async def _history(read: Read) -> tuple[ChainEntry, ...]:
+    with os.fdopen(await read("archive", RECORD), "rb") as file:
+        record = decode_record(file.read())
+    return record.point.recent if record is not None else ()
 
 
 async def _listed(read: Read, kind: str) -> list[StoredFile]:

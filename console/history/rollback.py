@@ -11,15 +11,21 @@ from cib.access.masking import find_masks
 from cib.tree.xml import parse_xml
 from console.history.configuration_versions import Version
 from ipc import exit_codes
+from ipc.change_intent import Intent
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import read_copy
-from manage.actions.undo import conflicting_names, revert_change, undo_conflicts, with_current_secrets
+from manage.actions.undo import (
+    NothingToUndo,
+    ReportingProgress,
+    conflicting_names,
+    undo_change,
+    undo_conflicts,
+    with_current_secrets,
+)
 from manage.cib_backend import Backend
 from manage.common.error_conversion import cib_errors_as
-from manage.configuration.archived_versions import load_configuration_from
-from manage.configuration.commit import commit
+from manage.configuration.precommit_checks import CheckPolicy
+from manage.configuration.recorded_changes import RecordedChange
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
-from manage.frontend.actions.cib_without_status import WithoutStatus
 
 UNDO_VERSION, ROLL_BACK = "version.take-back", "version.go-back"
 """The undo and rollback actions. Their target is a version number."""
@@ -33,12 +39,17 @@ class Documents(Struct, frozen=True):
 
     version: Version
     before: str
-    """The previous configuration. Empty if it was not archived."""
+    """The configuration without the change. Empty if no earlier version is archived."""
     after: str
     masked: bool = False
     """Whether secrets are masked, as they are in data from another node."""
     hidden: list[str] = []
     """The objects in which this version changed a masked secret."""
+    moved: str = ""
+    """The resource that the change moved. The undo returns it to `moved_from`."""
+    moved_from: str = ""
+    obstacle: str = ""
+    """Why `before` and `after` do not differ by exactly one recorded change. Empty if they do."""
 
 
 class InTheWay(Struct, frozen=True):
@@ -105,6 +116,8 @@ def _undo_action(found: Documents) -> ActionDefinition:
     if not found.before:
         text = f"cannot undo version {version.version}: the previous configuration is no longer archived"
         raise Failure(exit_codes.NO_SUCH, text)
+    if found.obstacle:
+        raise Failure(exit_codes.NO_SUCH, f"cannot undo version {version.version}: {found.obstacle}")
     if found.masked and found.hidden:
         text = (
             f"this configuration version changed a password of {', '.join(found.hidden)}, and the old "
@@ -113,29 +126,31 @@ def _undo_action(found: Documents) -> ActionDefinition:
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Undo the change in the console of that node.",))
 
     def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-        backend = WithoutStatus(backend)
-        for warning in revert_change(backend, *_texts(found, backend.read())):
+        intent = Intent(text=version.intent, moved=found.moved, moved_from=found.moved_from)
+        change = RecordedChange(*_texts(found, backend.parsed().to_bytes_without_status()), intent)
+        for warning in undo_change(backend, change, CheckPolicy(), ReportingProgress(tell)):
             tell(warning)
-        if version.skipped:
-            tell(f"This undoes all changes between versions {version.followed} and {version.version}.")
 
-    about = ", ".join(version.changed[:3]) or "the change"
+    about = version.intent or ", ".join(version.changed[:3]) or "the change"
     return ActionDefinition("Undo this change", f"Undo: {about} (version {{}})", "", work)
 
 
 def _rollback_action(found: Documents, later: Sequence[Version]) -> ActionDefinition:
     def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-        backend = WithoutStatus(backend)
-        data = found.after.encode()
+        current, data = backend.parsed().to_bytes_without_status(), found.after.encode()
         if found.masked:
-            data = with_current_secrets(data, backend.read())
-            if any(not place.is_prose for place in find_masks(parse_xml(data))):
+            data = with_current_secrets(data, current)
+            if any(True for _ in find_masks(parse_xml(data))):
                 text = "this version contains old passwords: roll back in the console of the node that archived it"
                 raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
-        copy = read_copy(backend)
-        for warning in load_configuration_from(copy, data, f"version {found.version.version}"):
+        since = RecordedChange(data, current)
+        intent = f"rolled back to version {found.version.version}"
+        try:
+            warnings = undo_change(backend, since, CheckPolicy(), ReportingProgress(tell), text=intent)
+        except NothingToUndo as error:
+            warnings = ["The configuration already matches this version.", *error.details]
+        for warning in warnings:
             tell(warning)
-        commit(copy, backend)
         for one in later[:NAMED_MAX]:
             who = f" by {one.user}" if one.user else ""
             tell(f"Also undone: {', '.join(one.changed) or 'an unnamed change'}{who} ({one.version})")

@@ -9,6 +9,7 @@ from itertools import takewhile
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from cib.values.version import ConfigurationVersion
 from console.history.cache import FileCache
 from console.history.configuration_versions import Version, all_versions, versions_of
 from console.history.node_history_files import Missing, NodeArchive
@@ -149,9 +150,24 @@ def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happe
             one = found[place]
             # A change is logged when it is acknowledged, which can be after its first effects.
             at = min(one.at, version.at) if version.at > one.at - SAME_CHANGE_S else one.at
-            text = one.text if version.skipped or not version.changed else version.title
-            found[place] = replace(one, at=at, text=text, version=version.version)
-    return found
+            is_described = version.intent or (version.changed and not version.skipped)
+            found[place] = replace(
+                one, at=at, text=version.title if is_described else one.text, version=version.version
+            )
+    return _one_per_change(found, versions)
+
+
+def _one_per_change(told: list[Happening], versions: list[Version]) -> list[Happening]:
+    """Combine the commits of each command that recorded its intent into one event, which links to the last version."""
+    by_name = {each.version: each for each in versions if each.intent}
+    changes: dict[str, Happening] = {}
+    others = []
+    for one in sorted(told, key=lambda one: ConfigurationVersion.parse(one.version)):
+        if (version := by_name.get(one.version)) is None:
+            others.append(one)
+        elif (first := changes.setdefault(version.change, one)) is not one:
+            changes[version.change] = replace(first, text=replace(version, changed=()).title, version=one.version)
+    return [*others, *changes.values()]
 
 
 def _is_same_change(one: Happening, version: Version) -> bool:

@@ -1,32 +1,149 @@
-"""Undo one configuration change while preserving later changes."""
+"""Undo one recorded change while preserving all other changes."""
 
 from __future__ import annotations
 
-from cib.access.masking import Place, find_masks, find_secrets
-from cib.tree.xml import Element, descendants, parse_xml, to_canonical, to_line
+from collections.abc import Callable
+
+from cib.access.masking import Place, find_secrets
+from cib.document import Document
+from cib.patches.diff import compare
+from cib.patches.patch import Patch
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, clone, descendants, parse_xml, to_canonical, to_line, without_status
 from ipc import exit_codes
+from ipc.change_intent import intending, new_change_id
 from manage.actions.edit_configuration import ActionError
+from manage.actions.move_and_ban import move, origin_of
+from manage.actions.move_constraints import move_constraints_of, node_of
+from manage.actions.resource_move import check_move, move_and_wait
+from manage.change.operation import Dialogue, make_change
 from manage.cib_backend import Backend, read_cib
-from manage.configuration.commit import Conflict, commit
-from manage.configuration.masked_secrets import owner_of
+from manage.configuration.commit import Conflict, rebased
+from manage.configuration.masked_secrets import owner_of, unmask_all
 from manage.configuration.merge_documents import MergeConflict, merged
-from manage.configuration.sections import configuration_in
-from manage.configuration.undeclared_values import keep_cluster_state
+from manage.configuration.precommit_checks import CheckPolicy
+from manage.configuration.recorded_changes import RecordedChange, reversed_change
+from manage.configuration.sections import configuration_in, section_for
 from manage.configuration.working_copy import WorkingCopy
+from manage.status.config_change_summary import change_phrases
 
 
-def revert_change(backend: Backend, before: bytes, after: bytes) -> list[str]:
-    """Revert the change that turned the CIB `before` into `after`, and return warnings.
+class UndoConflict(ActionError):
+    """A later change prevents an undo. `objects` names what it modified."""
 
-    Raises ActionError if a later change modified the same objects. Errors from `commit` are passed on to the caller.
+    def __init__(self, objects: list[str]) -> None:
+        text = f"cannot undo this change because a later change modified {', '.join(objects)}"
+        super().__init__(exit_codes.ERROR, text)
+        self.objects = objects
+
+
+class NothingToUndo(ActionError):
+    """A change has no effect on the current configuration."""
+
+
+class ReportingProgress(Dialogue):
+    """A dialogue that asks nothing, and passes the progress messages to a callback."""
+
+    def __init__(self, on_progress: Callable[[str], None]) -> None:
+        self._on_progress = on_progress
+
+    def show_progress(self, text: str) -> None:
+        self._on_progress(text)
+
+
+def undo_change(
+    backend: Backend,
+    change: RecordedChange,
+    checks: CheckPolicy | None = None,
+    dialogue: Dialogue | None = None,
+    *,
+    force: bool = False,
+    text: str = "",
+) -> list[str]:
+    """Revert a recorded change as a change of its own, and return warnings. `text` replaces the default intent.
+
+    A moved resource first returns to its former node. If that fails, nothing is changed. Raises Failure.
     """
-    reverse, warnings = reversed_change(parse_xml(before), parse_xml(after), read_cib(backend))
+    dialogue = dialogue or Dialogue()
+    current = read_cib(backend)
+    edit, warnings = undo_edit(change, current)
+    resource, origin = change.intent.moved, way_back(change, current)
+    with intending(text or edit.intent, change_id=new_change_id()):
+        if origin and backend.live and not backend.is_dry_run:
+            move_and_wait(backend, resource, origin, lambda event: dialogue.show_progress(event.text), force=force)
+            edit = _without_move_back(change, read_cib(backend), current)
+        elif origin:  # A preview cannot wait, so it keeps the constraint.
+            check_move(edit, move(edit, resource, origin))
+        try:
+            # A move is checked before it starts. Its undo must not be rejected after the resource has moved back.
+            make_change(backend, edit, None if origin else checks, dialogue, force=force)
+        except Conflict as error:
+            raise UndoConflict(error.objects) from None
+    return warnings
+
+
+def undo_edit(change: RecordedChange, current: Element) -> tuple[WorkingCopy, list[str]]:
+    """Return the edit of the `current` CIB that reverts a change, and warnings about it.
+
+    Raises ActionError if a later change modified the same settings, or if there is nothing to revert.
+    """
+    edit, warnings = _reverse_merge(change, current, current)
+    if not edit.changed and not way_back(change, current):
+        text = f"there is nothing to undo: the change '{description_of(change)}' has no remaining effect"
+        raise NothingToUndo(exit_codes.ERROR, text, tuple(warnings))
+    return edit, warnings
+
+
+def way_back(change: RecordedChange, current: Element) -> str:
+    """Return the node to which an undo must move the resource that a change moved, or "" if it need not move.
+
+    Raises ActionError if a later move or ban keeps the resource away from that node.
+    """
+    resource, origin = change.intent.moved, change.intent.moved_from
+    if not origin or origin_of(current, resource) in ("", origin):
+        return ""
+    own = {to_canonical(each) for each in move_constraints_of(WorkingCopy(parse_xml(change.after)), resource)}
+    later = (each for each in move_constraints_of(WorkingCopy(current), resource) if to_canonical(each) not in own)
+    if obstacles := [each.get("id", "") for each in later if _is_ban(each) == (node_of(each) == origin)]:
+        raise UndoConflict(obstacles)
+    return origin
+
+
+def _is_ban(constraint: Element) -> bool:
+    return constraint.get("id", "").startswith("cli-ban-")
+
+
+def _reverse_merge(change: RecordedChange, cib: Element, current: Element) -> tuple[WorkingCopy, list[str]]:
+    """Return the edit that turns the `current` CIB into `cib` without the change, and warnings about it."""
+    reverse, warnings = reversed_change(parse_xml(change.before), parse_xml(change.after), cib)
     try:
-        commit(reverse, backend)
+        edit = WorkingCopy.between(current, rebased(reverse, without_status(cib)).root)
     except Conflict as error:
-        text = f"cannot undo this change because a later change modified {', '.join(error.objects)}"
-        raise ActionError(exit_codes.TRY_AGAIN, text) from None
-    return warnings if reverse.changed else ["Nothing is undone, because the cluster maintains the changed values."]
+        raise UndoConflict(error.objects) from None
+    edit.intent = f"undid: {description_of(change)}"
+    # The request to undo a creation is the consent to stop and remove the resource.
+    old, new = ({each.get("id", "") for each in root.iter("primitive", "bundle")} for root in (current, edit.root))
+    edit.confirmed_removals = old - new
+    return edit, warnings
+
+
+def _without_move_back(change: RecordedChange, current: Element, earlier: Element) -> WorkingCopy:
+    """Return the edit that reverts a move, and also what the move back did to the constraints of the `earlier` CIB."""
+    copy = WorkingCopy(current, with_status=False)
+    for each in move_constraints_of(copy, change.intent.moved):
+        copy.document.remove(each)
+    for each in move_constraints_of(WorkingCopy(earlier), change.intent.moved):
+        copy.document.insert(section_for(copy.document, "rsc_location"), clone(each))
+    return _reverse_merge(change, copy.cib, current)[0]
+
+
+def description_of(change: RecordedChange) -> str:
+    """Return the intent of a change, or else a summary of its differences."""
+    if change.intent.text:
+        return change.intent.text
+    after = Document.from_bytes(change.after)
+    phrases = change_phrases(Patch(changes=compare(parse_xml(change.before), after.root)), after)
+    return ", ".join(phrases) or f"committed version {after.version.configuration}"
 
 
 def undo_conflicts(current: bytes, before: bytes, after: bytes) -> list[MergeConflict]:
@@ -61,23 +178,10 @@ def _parts(element: Element | None) -> dict[str, str]:
     }  # fmt: skip
 
 
-def reversed_change(before: Element, after: Element, current: Element) -> tuple[WorkingCopy, list[str]]:
-    """Return the edit that turns the CIB `after` back into `before`, and warnings about it.
-
-    Both sides receive the cluster and agent state of the `current` CIB, so the edit does not change that state.
-    """
-    source, target = WorkingCopy(after, with_status=False), WorkingCopy(before, with_status=False)
-    unrelated = keep_cluster_state(configuration_in(current), source)
-    warnings = [each for each in keep_cluster_state(configuration_in(current), target) if each not in unrelated]
-    return WorkingCopy.between(source.cib, target.cib), warnings
-
-
 def with_current_secrets(document: bytes, current: bytes) -> bytes:
     """Return the document with its masked secrets replaced by the values in the current CIB."""
-    root, known = parse_xml(document), _secrets(parse_xml(current))
-    for place, key in [(place, place.key) for place in find_masks(root)]:
-        if key in known:
-            place.write(known[key].value)
+    root = parse_xml(document)
+    unmask_all(Tree(root), configuration_in(parse_xml(current)))
     return to_line(root).encode()
 
 

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Literal
 
-from cib.tree.xml import Element
+from cib.tree.xml import Element, to_line, without_status
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_false
 from cib.values.validation_reports import Report
 from ipc import exit_codes
-from ipc.change_intent import intending
+from ipc.change_intent import Intent, intending
 from ipc.tool_error import Failure
 from manage.actions.failure_cleanup import clean_up_new_failures
-from manage.actions.undo import reversed_change
+from manage.actions.undo import UndoConflict, undo_change
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.apply.impact_limits import reject_interruptions, reject_other_cluster, reject_oversized
 from manage.apply.request import ApplyMessage, ApplyOptions, ApplyReport
-from manage.change.operation import AcceptingRemovals, ChangeRejected, Dialogue, make_change, rehearse_change
+from manage.change.operation import ChangeRejected, Dialogue, make_change, rehearse_change
 from manage.change.removals import describe_removed
 from manage.change.review import Review
 from manage.change.stopping import without_temporary_stops
@@ -25,6 +25,7 @@ from manage.cib_backend import Backend, read_cib
 from manage.configuration.apply_plan import declared_differences, plan_apply
 from manage.configuration.commit import Conflict, touched_names
 from manage.configuration.declared_file import DeclaredFile
+from manage.configuration.recorded_changes import RecordedChange
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
 from manage.drill.change_forecast import risks_added_by
@@ -41,6 +42,7 @@ from manage.text_diff import exact_differences
 SETTLE_MONITORS, SETTLE_MAX_S = 2, 90
 """The default settling period of --rollback, in monitor intervals of the started resources, and its upper limit."""
 _ALL_AVAILABLE = (Goal(Wanted.AVAILABLE),)
+_INTENT = "applied a configuration file"
 _NO_STATUS = "the CIB has no status. To save a CIB that includes the status, use 'cibadmin --query'"
 
 
@@ -69,7 +71,7 @@ class ApplyRun(Dialogue):
                 "objects, use 'crm configure load update'",
             )
         watch = ChangeWatch(backend) if options.wait and not (options.check or backend.is_dry_run) else None
-        with intending("applied a configuration file"):
+        with intending(_INTENT):
             review = None if (edit := self._plan()) is None else self._change(edit)
         if review is None:
             self.result.result, self.result.diff = "unchanged", ""
@@ -262,10 +264,11 @@ class ApplyRun(Dialogue):
 
     def _roll_back(self, change: WorkingCopy) -> None:
         """Undo only this run's change, and raise Failure with the result."""
-        reverse, _ = reversed_change(change.base, change.cib, read_cib(self._backend))
+        before, after = (to_line(without_status(each)).encode() for each in (change.base, change.cib))
+        applied = RecordedChange(before, after, Intent(text=_INTENT))
         try:
-            make_change(self._backend, reverse, dialogue=_Rollback(self), force=self._options.force)
-        except Conflict as error:
+            undo_change(self._backend, applied, dialogue=_Rollback(self), force=self._options.force)
+        except UndoConflict as error:
             raise _error(
                 f"the change was not rolled back, because another client has since changed {', '.join(error.objects)}"
             ) from None
@@ -293,7 +296,7 @@ class ApplyRun(Dialogue):
                 self._on_message(ApplyMessage(level, text))
 
 
-class _Rollback(AcceptingRemovals):
+class _Rollback(Dialogue):
     """The dialogue of --rollback, which stops the resources that the file has added."""
 
     def __init__(self, run: ApplyRun) -> None:

@@ -2,20 +2,32 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
+from functools import lru_cache, partial
 from itertools import pairwise
 from pathlib import Path
 
-from msgspec import Struct
+from msgspec import Struct, json
 
-from cib.disk.archived_versions import ArchivedCib, archived
+from cib.disk.archived_versions import ARCHIVE_TOPIC, ArchiveChunk, ArchivedCib, archived, read_archived
+from cib.disk.startup_recovery import decode_record
+from cib.document import Document
+from cib.errors import CibError
+from cib.replication.version_history import ChainEntry
+from cib.store import RECORD
 from cib.tree.xml import Element, MalformedXml, parse_xml
 from cib.values.version import ConfigurationVersion
+from crmd.client_errors import ClientError
 from ipc import exit_codes
+from ipc.files.atomic_write import read_whole
 from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
+from manage.cib_backend import Backend
+from manage.common.error_conversion import client_errors_as
 from manage.configuration.commit import touched_names
 from manage.configuration.load_files import load_xml
+from manage.configuration.recorded_changes import RecordedChange, last_change
 from manage.configuration.sections import configuration_in
 from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy
@@ -36,10 +48,7 @@ class Checkpoint(Struct, frozen=True):
 
 
 def read_archived_versions(directory: Path, current: ConfigurationVersion | None) -> tuple[ArchivedCib, ...]:
-    """Return the archived configurations, the current one first. Raises Failure if there is no earlier one.
-
-    A commit is acknowledged before it is archived, so this waits for the running cluster's version `current`.
-    """
+    """Return the archived configurations, the current one first. Raises Failure if there is no earlier one."""
     found: tuple[ArchivedCib, ...] = ()
 
     def is_up_to_date() -> bool:
@@ -47,6 +56,14 @@ def read_archived_versions(directory: Path, current: ConfigurationVersion | None
         found = archived(directory)
         return not (found and current and ConfigurationVersion.parse(found[0].version) < current)
 
+    _await_archive(is_up_to_date, directory, current)
+    if len(found) < 2:
+        raise Failure(exit_codes.ERROR, "there is no earlier version of the configuration on this node")
+    return found
+
+
+def _await_archive(is_up_to_date: Callable[[], bool], directory: Path, current: ConfigurationVersion | None) -> None:
+    """Wait for the running cluster's version `current`, because a commit is acknowledged before it is archived."""
     try:
         if not wait_for(is_up_to_date, ARCHIVING_S, pause_s=0.05):
             text = (
@@ -57,9 +74,59 @@ def read_archived_versions(directory: Path, current: ConfigurationVersion | None
     except OSError as error:
         text = f"cannot read the earlier versions in {directory}: {error.strerror}"
         raise Failure(exit_codes.ERROR, text) from None
-    if len(found) < 2:
-        raise Failure(exit_codes.ERROR, "there is no earlier version of the configuration on this node")
-    return found
+
+
+def last_archived_change(backend: Backend, directory: Path) -> RecordedChange:
+    """Return the administrator's last change of a running cluster. Raises Failure.
+
+    Versions that this node did not archive are fetched from the other members.
+    """
+    current = backend.parsed().version.configuration
+    history: tuple[ChainEntry, ...] = ()
+
+    def is_up_to_date() -> bool:
+        nonlocal history
+        record = decode_record(read_whole(directory / RECORD))
+        history = record.point.recent if record is not None else ()
+        return bool(history) and history[-1].version >= current
+
+    _await_archive(is_up_to_date, directory, current)
+    return last_change(history, lru_cache(maxsize=2)(partial(_read_version, backend, directory)))
+
+
+def _read_version(backend: Backend, directory: Path, entry: ChainEntry) -> bytes:
+    with suppress(OSError):
+        if is_version(data := read_archived(directory, str(entry.version)), entry):
+            return data
+    reasons = []
+    with client_errors_as(Failure):
+        state = backend.client().state()
+    for node in (each for each in state.members if each != state.node):
+        try:
+            if is_version(data := _fetch_version(backend, node, str(entry.version)), entry):
+                return data
+        except ClientError as error:
+            reasons.append(f"{node}: {error.text}")
+    raise Failure(exit_codes.ERROR, f"no online node has archived version {entry.version}", tuple(reasons))
+
+
+def _fetch_version(backend: Backend, node: str, version: str) -> bytes:
+    data = bytearray()
+    while True:
+        chunk = backend.client().inspect_node(node, ARCHIVE_TOPIC, json.encode(ArchiveChunk(version, len(data))))
+        if chunk.code:
+            raise ClientError(chunk.code, "its release does not share archived versions: run the command on that node")
+        data += chunk.out
+        if not chunk.more:
+            return bytes(data)
+
+
+def is_version(data: bytes, entry: ChainEntry) -> bool:
+    """Return whether an archived CIB is a version of the history. Partitions can give two versions the same number."""
+    try:
+        return Document.from_bytes(data).configuration_digest() == entry.digest
+    except CibError:
+        return False
 
 
 def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
@@ -95,14 +162,6 @@ def _author(cib: Element) -> str:
 
 
 def load_version(copy: WorkingCopy, version: ArchivedCib) -> list[str]:
-    """Load an archived configuration into a working copy, and return warnings. Raises Failure."""
-    return load_configuration_from(copy, Path(version.path).read_bytes(), version.path)
-
-
-def load_configuration_from(copy: WorkingCopy, data: bytes, name: str) -> list[str]:
-    """Replace a working copy's configuration with the one in `data`, except for cluster and agent state.
-
-    Return warnings about that state. Raises Failure.
-    """
-    load_xml(copy, data, name)
+    """Load an archived configuration, except for cluster and agent state, and return warnings. Raises Failure."""
+    load_xml(copy, Path(version.path).read_bytes(), version.path)
     return keep_cluster_state(configuration_in(copy.base), copy)

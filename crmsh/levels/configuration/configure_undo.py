@@ -5,13 +5,22 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.disk.archived_versions import ArchivedCib
-from cib.values.version import has_gap
+from cib.tree.xml import clone
 from crmsh.levels.configuration.configure_commit import commit_implicitly
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
+from crmsh.levels.framework.dry_run import run_dry
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
-from manage.configuration.archived_versions import Checkpoint, load_version, read_archived_versions
+from ipc.tool_error import Failure
+from manage.actions.undo import ReportingProgress, description_of, undo_change, undo_edit, way_back
+from manage.configuration.archived_versions import (
+    Checkpoint,
+    last_archived_change,
+    load_version,
+    read_archived_versions,
+)
 from manage.configuration.archived_versions import checkpoints as checkpoints_of
+from manage.configuration.recorded_changes import RecordedChange
 
 CHECKPOINTS_SHOWN = 21
 """The number of versions that `checkpoints` compares."""
@@ -24,22 +33,55 @@ class Checkpoints(Struct, frozen=True):
 
 
 def undo(session: ShellSession, arguments: list[str]) -> None:
-    """Undo the last change to the working copy or, if nothing is pending, the last commit."""
+    """Undo the last change to the working copy or, if nothing is pending, the last recorded change."""
     while not (line := session.copy.undo()) and (earlier := session.copy.earlier) is not None:
         earlier.later = session.copy
         session.restore_copy(earlier)
     if line:
         session.info(f"undone: {line}")
     elif session.backend.live and not session.copy.changed:
-        current, previous, *_ = _versions(session)
-        if has_gap(previous.version, current.version):
-            session.warning(
-                f"this node has no version between {previous.version} and {current.version}, so more than one commit "
-                "may be undone. A node lacks the versions that were committed while it was down"
-            )
-        _load_version(session, previous)
+        _undo_recorded_change(session)
     else:
         raise CommandError("there is nothing to undo")
+
+
+def _undo_recorded_change(session: ShellSession) -> None:
+    if session.interactive:
+        session.require_no_changes()
+    try:
+        change = last_archived_change(session.backend, NodeDirectories.from_environment().cib)
+    except Failure as error:
+        raise CommandError(f"nothing was undone: {error.text}", error.details) from None
+    session.drop_copy()
+    edit, warnings = undo_edit(change, session.copy.base)
+    for warning in warnings:
+        session.warning(warning)
+    what = f"the change '{description_of(change)}'"
+    if origin := way_back(change, session.copy.base):
+        _undo_move(session, change, origin)
+    else:
+        session.copy.replace_configuration(clone(edit.root))
+        session.copy.document.set_attributes(session.copy.cib, edit.cib.items())
+        session.copy.intent, session.copy.confirmed_removals = edit.intent, edit.confirmed_removals
+        if not _commit_or_keep(session, f"Undo {what}?", f"the configuration without {what}"):
+            return
+    if not session.dry_run:
+        session.info(f"{what} was undone")
+
+
+def _undo_move(session: ShellSession, change: RecordedChange, origin: str) -> None:
+    """Undo a move at once, because a working copy cannot hold the steps of a move."""
+
+    def run() -> None:
+        undo_change(session.backend, change, dialogue=ReportingProgress(session.info), force=session.force)
+
+    if session.dry_run:
+        run_dry(session, run, cumulative=True)
+    elif session.confirm(f"Move {change.intent.moved} back to {origin} now?", default=True):
+        run()
+    else:
+        raise CommandError("nothing was undone")
+    session.drop_copy()
 
 
 def redo(session: ShellSession, arguments: list[str]) -> None:
@@ -90,14 +132,21 @@ def _load_version(session: ShellSession, version: ArchivedCib) -> None:
             "that the cluster maintains. Run 'crm configure checkpoints' to choose an earlier version"
         )
         return
+    name = f"version {version.version}"
+    session.copy.intent = f"rolled back to {name}"
+    if _commit_or_keep(session, f"Restore {name}?", name) and not session.dry_run:
+        session.info(f"{name} was restored")
+
+
+def _commit_or_keep(session: ShellSession, question: str, content: str) -> bool:
+    """Commit the working copy of a one-line command and return True. Otherwise explain how to commit `content`."""
     if session.by_line and not session.atomic:
         # A single command may be part of a script on a terminal, so it shows the review but enables no prompts.
         is_reviewed = session.interactive or (session.is_single and not session.json and session.out_stream.isatty())
-        commit_implicitly(session, f"Restore version {version.version}?" if is_reviewed else "")
-        if not session.dry_run:
-            session.info(f"version {version.version} was restored")
-        return
+        commit_implicitly(session, question if is_reviewed else "")
+        return True
     session.needs_review = True
     advice = "run 'diff' to review it and 'commit' to restore it"
     outcome = advice if session.interactive else "it takes effect when the script commits or ends"
-    session.info(f"version {version.version} is now the working copy: {outcome}")
+    session.info(f"{content} is now the working copy: {outcome}")
+    return False

@@ -14,9 +14,10 @@ from msgspec.structs import replace
 from cib.requests import Write
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.undo import revert_change
+from manage.actions.undo import ReportingProgress, undo_change
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
+from manage.configuration.precommit_checks import CheckPolicy
 from manage.frontend.actions.audit_log import AuditLogger, Requester, end_record, start_record
 from manage.frontend.actions.catalogue import kind_of
 from manage.frontend.actions.confirmation import Confirmation, Signer, Version
@@ -121,7 +122,7 @@ class ActionQueue:
         change = self._jobs.change(order.name, user)
 
         def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-            for warning in revert_change(backend, change.before, change.after):
+            for warning in undo_change(backend, change, CheckPolicy(), ReportingProgress(tell)):
                 tell(warning)
 
         return ActionDefinition("Undo", f"Undo: {self.job(order.name, user).title}", "", work)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from cib.document import Document
 from cib.errors import CibError
@@ -11,28 +12,27 @@ from cib.requests import Request
 from cib.tree.xml import parse_xml
 from crmd.client import Client, ClientError
 from ipc import exit_codes
+from ipc.change_intent import Intent, current_intent, intending
 from ipc.tool_error import Failure
 from manage.actions.resource_move import MoveUndone
 from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.commit import touched_names
+from manage.configuration.recorded_changes import RecordedChange, leading_intent
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.goals import Goal, Wanted
 from manage.effects.service_states import ServiceStates
 from manage.effects.watching import ChangeWatch
-from manage.frontend.actions.definitions import ActionDefinition, Order, simulate_action
+from manage.frontend.actions.definitions import ActionDefinition, Order, needs_cluster, simulate_action
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.frontend.actions.job_records import DONE, FAILED, Change, Job
+from manage.frontend.actions.job_records import DONE, FAILED, Job
 from manage.frontend.actions.memory_check import require_memory
-from manage.frontend.actions.move_destinations import MOVES, SWITCHOVER, promoted_nodes
 from manage.status.acl_filtered import with_membership
-from manage.status.queries import active_nodes
-from manage.status.reader import read_status
-from manage.status.resource_location import find_views
 
 UNDO_JOB = "change.take-back"
 """The action that undoes a job. Its `name` is the job ID."""
+KeepChange = Callable[[RecordedChange], None]
 MISHAPS_MAX = 20
 _WANTED = {
     "resource.start": Wanted.STARTED,
@@ -45,10 +45,15 @@ _CONNECTION_LOST = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
 """Exit codes that mean the connection was lost, so that the result of the action is unknown."""
 
 
-class _NotifyingBackend(Backend):
-    """A backend wrapper that invokes a callback after each write."""
+class _Commit(NamedTuple):
+    requests: Sequence[Request]
+    intent: Intent
 
-    def __init__(self, backend: Backend, tell: Callable[[], None]) -> None:
+
+class _NotifyingBackend(Backend):
+    """A backend wrapper that passes the requests of each successful write to a callback."""
+
+    def __init__(self, backend: Backend, tell: Callable[[Sequence[Request]], None]) -> None:
         self._backend, self._tell = backend, tell
         self.name, self.live = backend.name, backend.live
 
@@ -57,8 +62,8 @@ class _NotifyingBackend(Backend):
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         results = self._backend.apply(requests, force)
-        if any(request.op != "query" for request in requests):
-            self._tell()
+        if writes := [request for request in requests if request.op != "query"]:
+            self._tell(writes)
         return results
 
     def is_filtered(self) -> bool:
@@ -78,7 +83,7 @@ class _PartialViewBackend(_NotifyingBackend):
         return True
 
 
-def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None]) -> None:
+def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: KeepChange) -> None:
     """Run a console user's action and wait until the cluster has settled.
 
     The callback `keep` receives the resulting configuration change, so that the user can undo it later. Errors are
@@ -89,7 +94,7 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[
     try:
         if backend.live:
             with backend.client():
-                backend = (_PartialViewBackend if job.sees_a_part else _NotifyingBackend)(backend, lambda: None)
+                backend = (_PartialViewBackend if job.sees_a_part else _NotifyingBackend)(backend, lambda _: None)
                 watch = ChangeWatch(backend)
                 require_memory(len(watch.data), job.command)
                 _work(backend, job, kind, keep, watch.data)
@@ -139,45 +144,39 @@ def _goals(order: Order, before: ServiceStates) -> list[Goal]:
     return [Goal(Wanted.CONFIRMED)]
 
 
-def _work(backend: Backend, job: Job, kind: ActionDefinition, keep: Callable[[Change], None], before: bytes) -> None:
-    def written() -> None:
+def _work(backend: Backend, job: Job, kind: ActionDefinition, keep: KeepChange, before: bytes) -> None:
+    commits: list[_Commit] = []
+
+    def written(requests: Sequence[Request]) -> None:
         job.written = job.written or int(time.time())
+        commits.append(_Commit(requests, current_intent() or Intent()))
 
-    kind.work(_NotifyingBackend(backend, written), job.order, job.add_message)
+    with intending():
+        kind.work(_NotifyingBackend(backend, written), job.order, job.add_message)
     if not kind.leads_nowhere:
-        written()
-    _record_undo(job, kind, before, keep, is_live=backend.live)
-
-
-def _origins(order: Order, before: bytes) -> list[str]:
-    """Return the nodes that had the resource before a move, or its promoted role before a switchover."""
-    if order.action != SWITCHOVER:
-        return active_nodes(parse_xml(before), order.name)
-    views = find_views(read_status(Document.from_bytes(before)).resources, order.name)
-    return [node for view in views for node in promoted_nodes(view)]
-
-
-def _record_undo(
-    job: Job, kind: ActionDefinition, before: bytes, keep: Callable[[Change], None], *, is_live: bool
-) -> None:
-    """Record how to undo a job.
-
-    Its action is replayed on a copy of the CIB, so that the recorded change does not include concurrent changes by
-    other users.
-    """
+        job.written = job.written or int(time.time())
     if kind.back:
         job.back = Order(kind.back, job.order.name)
-    if kind.ends_itself or kind.is_live or kind.back:
-        return
-    if is_live and job.order.action in MOVES:
-        # The move's constraint has been removed by now, so the undo is another move.
-        here = _origins(job.order, before)
-        job.back = Order(job.order.action, job.order.name, here[0]) if len(here) == 1 else None
-        return
-    trial = MemoryBackend(Document.from_bytes(before))
-    change_before = trial.parsed().to_bytes_without_status()
-    simulate_action(kind, trial, job.order, lambda sentence: None)
-    change = Change(change_before, trial.parsed().to_bytes_without_status())
-    if touched_names(WorkingCopy.between(parse_xml(change.before), parse_xml(change.after))):
+    elif not needs_cluster(kind) and (change := _replayed(kind, job.order, before, commits)) is not None:
         keep(change)
         job.back = Order(UNDO_JOB, job.id)
+
+
+def _replayed(kind: ActionDefinition, order: Order, before: bytes, commits: list[_Commit]) -> RecordedChange | None:
+    """Return the change that a job made, or None if it left nothing to undo.
+
+    The job is repeated on the CIB from before it, which excludes other users' concurrent changes.
+    """
+    trial = MemoryBackend(Document.from_bytes(before))
+    old = trial.parsed().to_bytes_without_status()
+    intent = leading_intent([each.intent for each in commits])
+    try:
+        if intent.moved:  # Only the real move shows whether its constraint remains.
+            trial.apply([request for each in commits for request in each.requests])
+        else:
+            simulate_action(kind, trial, order, lambda sentence: None)
+    except Failure:  # The job built on another user's concurrent change.
+        return None
+    change = RecordedChange(old, trial.parsed().to_bytes_without_status(), intent)
+    has_effect = intent.moved_from or touched_names(WorkingCopy.between(parse_xml(old), parse_xml(change.after)))
+    return change if has_effect else None

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.configuration.recorded_changes import RecordedChange
 from manage.frontend.actions.definitions import Order
 
 JOBS_MAX = 100
@@ -58,15 +59,8 @@ class Job(Struct):
             self.told.append(sentence)
 
 
-class Change(Struct, frozen=True):
-    """The configuration before and after a single action, without the status section."""
-
-    before: bytes
-    after: bytes
-
-
 class _StoredJob(Struct, frozen=True):
-    """A stored job with its compressed `Change`, which is empty if the job changed no configuration."""
+    """A stored job with its compressed `RecordedChange`, which is empty if the job changed no configuration."""
 
     job: Job
     change: bytes = b""
@@ -101,16 +95,16 @@ class Jobs:
     def add(self, job: Job) -> None:
         self._put(_StoredJob(job))
 
-    def keep(self, job: Job, change: Change) -> None:
+    def keep(self, job: Job, change: RecordedChange) -> None:
         """Store the configuration change of a job for undo."""
         self._put(_StoredJob(job, zlib.compress(msgspec.msgpack.encode(change))))
 
-    def change(self, name: str, user: str) -> Change:
+    def change(self, name: str, user: str) -> RecordedChange:
         """Return the configuration change of a user's job. Raise Failure if there is nothing to undo."""
         job, kept = self.job(name, user), self._kept[name]
         if not kept.change:
             raise Failure(exit_codes.NO_SUCH, f"'{job.title}' made no change that can be undone")
-        return msgspec.msgpack.decode(zlib.decompress(kept.change), type=Change)
+        return msgspec.msgpack.decode(zlib.decompress(kept.change), type=RecordedChange)
 
     def save(self) -> None:
         """Write all jobs to the backing file, if there is one."""

@@ -93,7 +93,7 @@ def test_lost_connection_conflict_and_rollback(make_cluster):
 
     crm(node, "-w resource stop service")
     crm(node, "-w resource start service")
-    for option, code, result in (("-n", 1, "nothing was changed"), ("-w", 0, "was restored")):
+    for option, code, result in (("-n", 1, "nothing was changed"), ("-w", 0, "was undone")):
         assert "node1" in crm(node, "resource locate two")
         with Terminal.on_node(node, ["crm", option, "configure", "undo"]) as terminal:
             terminal.wait(result)

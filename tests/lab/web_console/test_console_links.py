@@ -96,7 +96,7 @@ def test_a_switchover_and_every_link(make_cluster, tmp_path):
         press(window, f"Switch over dbs to {new}")
         window.wait_for("Done: Switch over")
         assert primary() == new
-        assert window.tell(f"!!document.querySelector('a[href$=\"switchover&name=dbs&node={old}\"]')"), "no undo"
+        assert window.tell("!!document.querySelector('a[href*=\"change.take-back\"]')"), "no undo"
         job = window.tell("location.pathname")
         lab[new].run(["crm_resource", "--fail", "-r", "four", "-N", new])
         lab[new].run(["crm_resource", "--wait"])

@@ -7,8 +7,9 @@ import os
 import pytest
 
 from ipc.tool_error import Failure
+from manage.configuration.recorded_changes import RecordedChange
 from manage.frontend.actions.definitions import Order
-from manage.frontend.actions.job_records import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
+from manage.frontend.actions.job_records import DONE, FAILED, JOBS_MAX, Job, Jobs
 
 
 def job(name: str) -> Job:
@@ -19,12 +20,12 @@ def test_jobs_and_undo_data_survive_a_restart() -> None:
     memory = os.memfd_create("jobs")
     jobs, done, working = Jobs(memory), job("a"), job("b")
     jobs.add(done)
-    jobs.keep(done, Change(b"before", b"after"))
+    jobs.keep(done, RecordedChange(b"before", b"after"))
     done.state = DONE
     jobs.add(working)
     later = Jobs(memory)
     assert later.job("a", "alice") == done
-    assert later.change("a", "alice") == Change(b"before", b"after")
+    assert later.change("a", "alice") == RecordedChange(b"before", b"after")
     assert (later.job("b", "alice").state, "console restarted" in later.job("b", "alice").told[-1]) == (FAILED, True)
     with pytest.raises(Failure, match="there is no job 'a'"):
         later.job("a", "bob")

@@ -15,7 +15,7 @@ from cib.access.masking import find_secrets, without_secrets
 from cib.document import Document
 from cib.requests import Request
 from cib.schema import validate
-from cib.tree.xml import make_comment, parse_xml, serialise, to_canonical
+from cib.tree.xml import make_comment, parse_xml, serialise, to_canonical, without_status
 from console.drafts.text_editing import xml_of_object
 from crmd.serving.cib_secret_masking import MaskedCib
 from crmsh.shell.editor_temp_files import save_masked
@@ -202,7 +202,8 @@ def test_exporting_and_loading_keeps_the_values(tmp_path, export, load):
 def test_a_masked_version_is_restored_from_the_current_one(tmp_path):
     root = valid_with_credentials()
     data = serialise(root)
-    assert with_current_secrets(serialise(without_secrets(root)), data) == data
+    archived = without_status(root)
+    assert with_current_secrets(serialise(without_secrets(archived)), data) == serialise(archived)
     assert changed_secrets(data, data.replace(b"/other", b"/new")) == ["hook"]
     store = ChangeStore(tmp_path / "changes")
     store.save("1", WorkingCopy(root), [], PATTERNS)

@@ -1,16 +1,19 @@
 """Every way to restore an earlier configuration keeps the current state of the cluster and its agents."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from cib.tree.xml import parse_xml
+from console.history.configuration_versions import Version
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, RollbackActions
 from crmsh.levels.configuration import configure_undo
-from manage.actions.undo import revert_change
+from manage.actions.undo import NothingToUndo, undo_change
 from manage.cib_backend import FileBackend
+from manage.configuration.recorded_changes import RecordedChange
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.actions.catalogue import Order
 from tests.unit.crmsh.configuration.test_apply import CLUSTER, DRBD, DRBD_FENCE
@@ -75,9 +78,10 @@ def restore(request: pytest.FixtureRequest, files: tuple[Path, Path]) -> Restore
         cib.write_text(current)
         if request.param in (UNDO_VERSION, ROLL_BACK):
             actions, order = RollbackActions(), Order(request.param, "0.1")
-            version = SimpleNamespace(version="0.1", changed=[], skipped=False)
+            version = Version("0.1", 0)
             actions.keep("root", Documents(version, earlier, earlier if order.action == ROLL_BACK else current), [])
-            actions.kind(order, "root").work(FileBackend(str(cib)), order, print)
+            with suppress(NothingToUndo):
+                actions.kind(order, "root").work(FileBackend(str(cib)), order, print)
         else:
             ran = run(cib, *request.param.format(old).split(";"))
             assert not ran.failed, ran.err
@@ -118,7 +122,8 @@ def test_a_change_of_agent_state_alone_is_reported_as_not_undone(files: tuple[Pa
     old.write_text(cib_with("node n1 attributes master-disk=1 rack=a"))
     cib.write_text(current := cib_with("node n1 attributes master-disk=2 rack=a", DRBD_FENCE.format("n1")))
     assert "nothing was restored" in run(cib, "configure checkpoints 1").err
-    assert "Nothing is undone" in revert_change(FileBackend(str(cib)), old.read_bytes(), cib.read_bytes())[0]
+    with pytest.raises(NothingToUndo):
+        undo_change(FileBackend(str(cib)), RecordedChange(old.read_bytes(), cib.read_bytes()))
     assert cib.read_text() == current
 
 

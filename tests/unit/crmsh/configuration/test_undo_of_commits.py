@@ -1,4 +1,4 @@
-"""`undo` and `checkpoints` count from the last commit, although the store archives it later."""
+"""`undo` reverts exactly one recorded change, and waits for the archive as `checkpoints` does."""
 
 from pathlib import Path
 from types import SimpleNamespace
@@ -9,6 +9,7 @@ from cib.document import Document
 from cib.replication.events import Persist
 from cib.replication.version_history import extend
 from cib.store import Store
+from ipc.change_intent import AUTOMATIC, Intent
 from ipc.files.node_directories import STATE_VARIABLE
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
@@ -30,11 +31,25 @@ class Cluster(FileBackend):
 
     def commit(self, epoch, *, journal=True):
         """Commit a version in which the last byte of the virtual IP is the epoch."""
-        document = Document.from_bytes(TWO_NODES.replace("192.0.2.10", f"192.0.2.{epoch}").encode())
+        self.record(TWO_NODES.replace("192.0.2.10", f"192.0.2.{epoch}"), epoch=epoch, journal=journal)
+
+    def change(self, old, new, *intents, is_stored=True):
+        """Commit a replacement in the current configuration."""
+        assert old in self.file.read_text()
+        self.record(self.file.read_text().replace(old, new), intents, is_stored=is_stored)
+
+    def record(self, text, intents=(), *, epoch=0, journal=True, is_stored=True):
+        document = Document.from_bytes(text.encode())
+        epoch = epoch or self.point.version.epoch + 1
         document.root.set("epoch", str(epoch))
-        self.point = extend(self.point, document.version, document.configuration_digest(), ("alpha",))
-        self.store.perform(Persist(epoch, document.to_disk_bytes(), self.point), journal=journal)
+        self.point = extend(self.point, document.version, document.configuration_digest(), ("alpha",), intents=intents)
+        if is_stored:
+            self.store.perform(Persist(epoch, document.to_disk_bytes(), self.point), journal=journal)
         self.file.write_bytes(document.to_bytes())
+
+    def client(self):
+        """Return a connection to a controller that has no peers."""
+        return SimpleNamespace(state=lambda: SimpleNamespace(node="alpha", members=("alpha",)))
 
     def sleep(self, seconds):
         self.now += seconds
@@ -64,7 +79,6 @@ def test_only_the_last_commit_is_undone(cluster, line, last):
         cluster.commit(epoch)
     ran = cluster.crm(line)
     assert f'"192.0.2.{last - 1}"' in ran.cib
-    assert "more than one commit" not in ran.err
 
 
 def test_a_commit_that_bypasses_the_journal_keeps_its_predecessor(cluster):
@@ -97,8 +111,64 @@ def test_nothing_is_undone_if_the_last_commit_is_never_archived(cluster):
     assert '"192.0.2.22"' in ran.cib
 
 
-def test_undo_warns_if_the_node_missed_commits(cluster):
-    cluster.commit(25)
+ALICE, BOB = Intent("a", "applied a configuration file"), Intent("b")
+ADDRESS, SCORE = ("192.0.2.21", "192.0.2.99"), ('score="100"', 'score="7"')
+FENCING = 'name="stonith-enabled" value="false"', 'name="stonith-enabled" value="no"'
+
+
+def refused(cluster):
+    before = cluster.file.read_text()
     ran = cluster.crm("configure undo")
-    assert "no version between 0.21 and 0.25, so more than one commit may be undone" in ran.err
+    assert (ran.failed, ran.cib) == (True, before)
+    return ran.err
+
+
+def test_later_commits_of_agents_are_kept(cluster):
+    cluster.change(*ADDRESS, Intent())
+    for score in range(100, 104):
+        cluster.change(f'score="{score}"', f'score="{score + 1}"', AUTOMATIC)
+    ran = cluster.crm("configure undo")
+    assert ran.err == "INFO: the change 'changed resource vip' was undone\n"
     assert '"192.0.2.21"' in ran.cib
+    assert 'score="104"' in ran.cib
+
+
+def test_commits_of_agents_are_recognised_without_an_intent(cluster):
+    cluster.change(*ADDRESS, BOB)
+    score = '<instance_attributes id="n"><nvpair id="s" name="db-data-status" value="5"/></instance_attributes>'
+    cluster.change('uname="beta"/>', f'uname="beta">{score}</node>')
+    ran = cluster.crm("configure undo")
+    assert '"192.0.2.21"' in ran.cib
+    assert 'name="db-data-status"' in ran.cib
+
+
+def test_all_commits_of_a_command_are_undone_but_not_those_in_between(cluster):
+    cluster.change(*ADDRESS, ALICE)
+    cluster.change(*FENCING, BOB)
+    cluster.change(*SCORE, ALICE)
+    ran = cluster.crm("configure undo")
+    assert "the change 'applied a configuration file' was undone" in ran.err
+    assert all(each in ran.cib for each in (ADDRESS[0], SCORE[0], FENCING[1]))
+
+
+def test_a_version_that_no_node_has_prevents_the_undo(cluster):
+    cluster.change(*ADDRESS, ALICE, is_stored=False)
+    cluster.change(*SCORE, BOB)
+    assert "nothing was undone: no online node has archived version 0.22" in refused(cluster)
+
+
+def test_simultaneous_commits_are_not_undone_together(cluster):
+    cluster.change(*ADDRESS, ALICE, BOB)
+    assert "combines the simultaneous commits of several clients" in refused(cluster)
+
+
+def test_a_conflict_changes_nothing(cluster):
+    cluster.change(*ADDRESS, ALICE)
+    cluster.change(ADDRESS[1], "192.0.2.98", AUTOMATIC)
+    assert "a later change modified group site" in refused(cluster)
+
+
+def test_a_change_without_effect_is_not_skipped(cluster):
+    cluster.change(*ADDRESS, ALICE)
+    cluster.change(*reversed(ADDRESS), ALICE)
+    assert "there is nothing to undo" in refused(cluster)
