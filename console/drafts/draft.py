@@ -61,11 +61,23 @@ class DraftedConfiguration(Struct, frozen=True):
     """The objects that were added, changed or removed."""
 
 
+class Submission(Struct, frozen=True):
+    """A web form that was saved to a draft."""
+
+    form: str
+    """The ID that the form received when it was opened."""
+    digest: str
+    """A hash of the submitted values."""
+    editor: str = ""
+    """The URL query that reopens the edited object. Empty if the form edited no single object."""
+
+
 class Draft:
     """A user's pending configuration changes, with undo and redo.
 
     Only the page rendering thread may edit a draft. Other threads may read `stage`. The `now` argument of each method
-    is the current CIB without status, which must not be modified.
+    is a CIB without status, which must not be modified. For an edit, it is the version that the user saw. Later changes
+    by other users are then merged by `view`.
     """
 
     def __init__(self, user: str, now: Element) -> None:
@@ -78,8 +90,10 @@ class Draft:
         self._at: tuple[tuple[DraftStage, ...], int] = (DraftStage(next(_numbers), "", (), packed, packed),), 0
         """All stages and the index of the current one."""
         self._seen: tuple[Element, bool, DraftedConfiguration] | None = None
-        self.sent: deque[str] = deque(maxlen=STEPS_MAX)
-        """The IDs of submitted forms, used to ignore duplicate submissions."""
+        self.sent: deque[Submission] = deque(maxlen=STEPS_MAX)
+        """The submitted forms, used to ignore duplicate submissions."""
+        self.read: dict[str, str] = {}
+        """The `SeenVersions` key of the version in which an API client last read each object or conflict."""
 
     @property
     def stage(self) -> DraftStage:

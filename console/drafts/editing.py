@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 
 from msgspec import Struct
@@ -138,6 +139,11 @@ def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
 def xml(subject: OpenedObject) -> str:
     """Return an object as XML, or "" for a new object."""
     return xml_of_object(subject.element) if subject.element is not None else ""
+
+
+def content_digest(copy: WorkingCopy, subject: OpenedObject) -> str:
+    """Return a hash of the existing objects that an editor shows. Secrets are masked, so the hash reveals none."""
+    return hashlib.sha256(_shown(copy, subject, "text").encode()).hexdigest()[:32]
 
 
 def _shown(copy: WorkingCopy, subject: OpenedObject, view: str) -> str:

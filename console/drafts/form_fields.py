@@ -64,6 +64,8 @@ class FieldGroup(Struct):
     """Rarely used fields without a value, which are collapsed by default."""
     others: str = ""
     """The attribute set that accepts custom names in this section, if any."""
+    custom: list[tuple[str, str]] = field(default_factory=list)
+    """The custom names and values of a submitted form."""
 
 
 def field_of(setting: Setting, prefix: str, value: str | None, *, required: bool = False) -> Field:
@@ -142,11 +144,14 @@ def set_part(
 def given_values(given: Mapping[str, str], keyword: str) -> dict[str, str]:
     """Return the submitted values for an attribute set, including custom attributes."""
     found = {name.partition(".")[2]: value for name, value in given.items() if name.startswith(f"{keyword}.")}
-    for number in range(NEW_MAX):
-        row = f"{keyword}{NEW}{number}."
-        if name := given.get(f"{row}name", "").strip():
-            found[name] = given.get(f"{row}value", "")
-    return found
+    return found | {name: value for name, value in custom_rows(given, keyword) if name}
+
+
+def custom_rows(given: Mapping[str, str], keyword: str) -> list[tuple[str, str]]:
+    """Return the name and value in each row for custom attributes that is not empty."""
+    prefixes = (f"{keyword}{NEW}{number}." for number in range(NEW_MAX))
+    rows = ((given.get(f"{row}name", "").strip(), given.get(f"{row}value", "")) for row in prefixes)
+    return [row for row in rows if any(row)]
 
 
 def with_values(sets: tuple[object, ...], keyword: str, given: Mapping[str, str]) -> tuple[object, ...]:

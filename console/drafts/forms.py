@@ -11,8 +11,18 @@ from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import Element
 from console.drafts.constraint_forms import constraint_parts, filled_constraint, is_simple
-from console.drafts.form_fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
+from console.drafts.form_fields import (
+    NEW,
+    Field,
+    FieldGroup,
+    custom_rows,
+    given_values,
+    set_part,
+    setting_problem,
+    with_values,
+)
 from console.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
+from ipc.access.secret_masking import MASK, is_masked
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import (
@@ -33,6 +43,8 @@ from manage.language.xml_reading import NotExpressible
 MetadataLookup = Callable[[AgentSpec], AgentMetadata | None]
 """A function that returns an agent's metadata."""
 _INFINITY = re.compile(r"^\s*([+-]?)inf(inity)?\s*$", re.IGNORECASE)
+_EDITOR_FIELDS = ("view", "once", "version", "content", "object", "kind", "agent", "then", "anyway", "remove", "text")
+"""The fields of the editor page that are not values of the object."""
 _NODE_ATTRIBUTES = (
     Setting("standby", "select", "off", "prevent the node from running resources", words=("on", "off")),
     Setting("maintenance", "select", "off", "stop managing and monitoring the node's resources", words=("on", "off")),
@@ -116,6 +128,7 @@ def fill_and_validate(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
     """Fill a form with submitted values, validate them, and return the number of invalid fields."""
     wrong = 0
     for part in parts:
+        part.custom = custom_rows(given, part.others)
         for field in list(part.more):
             if given.get(field.name):
                 part.more.remove(field)
@@ -134,7 +147,25 @@ def _problem(field: Field) -> str:
     return setting_problem(Setting(field.label, field.kind, "", "", words=words), field.value)
 
 
-def as_stored(parts: list[FieldGroup], given: Mapping[str, str]) -> dict[str, str]:
-    """Normalise submitted scores, replacing `inf` with INFINITY."""
-    scores = {field.name for part in parts for field in (*part.fields, *part.more) if field.kind == "score"}
-    return {name: _INFINITY.sub(r"\1INFINITY", value) if name in scores else value for name, value in given.items()}
+def edited_values(parts: list[FieldGroup], given: Mapping[str, str]) -> dict[str, str]:
+    """Return the submitted values without the fields that the user did not change. `inf` becomes INFINITY."""
+    found = dict(given)
+    for field in (field for part in parts for field in (*part.fields, *part.more) if field.name in given):
+        if given[field.name] == field.value:
+            del found[field.name]
+        elif field.kind == "score":
+            found[field.name] = _INFINITY.sub(r"\1INFINITY", given[field.name])
+    return found
+
+
+def differing_input(parts: list[FieldGroup], given: Mapping[str, str]) -> list[tuple[str, str]]:
+    """Return the label and value of each submitted field that differs from the form `parts`. Secrets are masked."""
+    labels = {field.name: field.label for part in parts for field in (*part.fields, *part.more)}
+    rows = [
+        (labels.get(name, name.split(".", 1)[-1]), value)
+        for name, value in edited_values(parts, given).items()
+        if name in labels or (value and NEW not in name and name not in _EDITOR_FIELDS)
+    ]
+    sets = dict.fromkeys(name.partition(NEW)[0] for name in given if NEW in name)
+    rows += [row for keyword in sets for row in custom_rows(given, keyword)]
+    return [(name, MASK if is_masked(name, value) else value) for name, value in rows]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from console.drafts.draft import Draft, DraftStage, copy_of
+from console.drafts.draft import Draft, DraftStage, Submission, copy_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
@@ -54,12 +54,15 @@ class Drafts:
         found.used = int(time.time())
         return found
 
-    def sent(self, form: str, user: str) -> Draft | None:
-        """Return the configuration draft that has already received this web form, or None.
+    def sent(self, form: str, user: str) -> tuple[Draft, Submission] | None:
+        """Return the last submission of a web form and the draft that received it, or None."""
+        found = ((draft, each) for draft in self.for_user(user) for each in reversed(draft.sent) if each.form == form)
+        return next(found, None) if form else None
 
-        This detects a form that is submitted twice.
-        """
-        return next((each for each in self.for_user(user) if form and form in each.sent), None)
+    def duplicate(self, submission: Submission, user: str) -> Draft | None:
+        """Return the draft that has already received a form with the same values, or None."""
+        found = self.sent(submission.form, user)
+        return found[0] if found is not None and found[1].digest == submission.digest else None
 
     def keep(self, draft: Draft) -> None:
         """Store a new draft. Raise Failure if its user already has the maximum number of drafts."""

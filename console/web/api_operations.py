@@ -75,6 +75,7 @@ class ApiOperation(Struct, frozen=True):
 PARAMETERS = {
     "after": "The value of `more` from the previous page.",
     "all": "Set to 1 to include diagnostic messages.",
+    "base": "The ETag of the configuration that the edit was written for. Later changes by other users are merged.",
     "kind": f"Comma-separated event types: {', '.join(KINDS)}.",
     "node": "Restricts the result to this node.",
     "since": "The start of the time range: seconds since the epoch, a date and time, or an age such as 12h.",
@@ -92,6 +93,7 @@ PARAMETERS = {
 """The descriptions of the query parameters and request headers."""
 
 _RANGE, _CACHED = ("since", "until"), ("If-None-Match",)
+_BASE = ("base",)
 _CRM: dict[str, object] = {LINES[0]: str}
 _TEXTS = {**_CRM, XML[0]: str}
 _OBJECT = {JSON: dict[str, Any], **_TEXTS}
@@ -136,7 +138,7 @@ OPERATIONS = {
     "GET /wizards": ApiOperation("listWizards", "All wizards", WizardList),
     "GET /wizards/{name}": ApiOperation("getWizard", "A wizard's parameters", WizardDetails),
     "GET /drafts": ApiOperation("listDrafts", "The user's drafts", DraftList),
-    "POST /drafts": ApiOperation("createDraft", "Create a draft from crm syntax", DraftView, _CRM, status=201),
+    "POST /drafts": ApiOperation("createDraft", "Create a draft from crm syntax", DraftView, _CRM, _BASE, status=201),
     "GET /drafts/{draft}": ApiOperation("getDraft", "A draft with its changes, problems and conflicts", DraftView),
     "DELETE /drafts/{draft}": ApiOperation("deleteDraft", "Discard a draft", {}, status=204),
     "GET /drafts/{draft}/objects/{name}": ApiOperation("getDraftObject", "An object in a draft", _OBJECT),
@@ -145,16 +147,19 @@ OPERATIONS = {
         "Set an object from crm syntax, XML or form fields",
         DraftView,
         {JSON: dict[str, str], **_TEXTS},
+        _BASE,
     ),
     "DELETE /drafts/{draft}/objects/{name}": ApiOperation(
-        "deleteDraftObject", "Delete an object in a draft", DraftView
+        "deleteDraftObject", "Delete an object in a draft", DraftView, query=_BASE
     ),
     "POST /drafts/{draft}/lines": ApiOperation(
-        "addDraftLines", "Add or update objects from crm syntax", DraftView, _CRM
+        "addDraftLines", "Add or update objects from crm syntax", DraftView, _CRM, _BASE
     ),
     "POST /drafts/{draft}/undo": ApiOperation("undoDraftEdit", "Undo the last edit of a draft", DraftView),
     "POST /drafts/{draft}/redo": ApiOperation("redoDraftEdit", "Redo the last undone edit of a draft", DraftView),
-    "POST /drafts/{draft}/decide": ApiOperation("resolveDraftConflict", "Resolve a conflict", DraftView, Resolution),
+    "POST /drafts/{draft}/decide": ApiOperation(
+        "resolveDraftConflict", "Resolve a conflict", DraftView, Resolution, _BASE
+    ),
     "GET /drafts/{draft}/changes": ApiOperation("getDraftChanges", "The changes in a draft", DraftChanges),
     "GET /drafts/{draft}/problems": ApiOperation("getDraftProblems", "A draft's validation problems", DraftProblems),
     "GET /drafts/{draft}/effects": ApiOperation("previewDraft", "Preview a draft", Shown),

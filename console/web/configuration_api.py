@@ -9,6 +9,7 @@ from starlette.routing import Route
 
 from cib.tree.xml import Element
 from console.drafts.agent_metadata import agent_named, all_agents
+from console.drafts.seen_versions import version_number
 from console.drafts.text_editing import lines_of, object_of
 from console.drafts.wizards import wizard_named
 from console.web.api_documents import (
@@ -48,12 +49,18 @@ class Configuration:
 
     async def _all(self, request: Request) -> Response:
         """Return the active configuration as JSON, crm syntax or XML."""
-        return await self._room.run(request, lambda snapshot: negotiated_response(request, snapshot.copy, None))
+
+        def make(snapshot: Snapshot) -> Response:
+            self._room.remember_version(request, snapshot)
+            return negotiated_response(request, snapshot.copy, None)
+
+        return await self._room.run(request, make)
 
     async def _one(self, request: Request) -> Response:
         """Return one object of the active configuration."""
 
         def make(snapshot: Snapshot) -> Response:
+            self._room.remember_version(request, snapshot)
             return negotiated_response(request, snapshot.copy, object_of(snapshot.copy, request.path_params["name"]))
 
         return await self._room.run(request, make)
@@ -82,7 +89,7 @@ class Configuration:
 
 def etag(copy: WorkingCopy) -> str:
     """Return the ETag of the active configuration: `admin_epoch.epoch` in quotes."""
-    return f'"{copy.base.get("admin_epoch", "0")}.{copy.base.get("epoch", "0")}"'
+    return f'"{version_number(copy.base)}"'
 
 
 def negotiated_response(request: Request, copy: WorkingCopy, element: Element | None) -> Response:

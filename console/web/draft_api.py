@@ -10,11 +10,13 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from cib.tree.xml import Element
 from console.drafts.delete_and_revert import remove
 from console.drafts.draft import Draft
 from console.drafts.editing import EditTarget, open_object, save
 from console.drafts.store import APPLY
 from console.drafts.text_editing import add_lines, object_of
+from console.drafts.views import DraftView
 from console.web.action_confirmation import NotConfirmed
 from console.web.api_documents import (
     DraftChanges,
@@ -98,9 +100,10 @@ class DraftApi:
         text, user = await _text(request), context_of(request).user
 
         def make(snapshot: Snapshot) -> str:
-            draft = Draft(user, snapshot.copy.base)
+            base = self._base(request, snapshot)
+            draft = Draft(user, base)
             if text.strip():
-                draft.change(snapshot.copy.base, "text edit", lambda copy: add_lines(copy, text))
+                draft.change(base, "text edit", lambda copy: add_lines(copy, text))
             self._room.drafts.keep(draft)
             return draft.name
 
@@ -113,7 +116,26 @@ class DraftApi:
     async def _get(self, request: Request) -> Response:
         """Return a draft with its changes, problems and conflicts."""
         await self._room.preload_draft_agents(request)
-        return _json(await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot)))
+        return _json(await self._room.run(request, lambda snapshot: self._view_model(request, snapshot)))
+
+    def _view_model(self, request: Request, snapshot: Snapshot) -> DraftView:
+        """Return the requested draft, and note the version in which the client has seen its conflicts."""
+        found = self._room.view_model(request, snapshot)
+        for conflict in found.contradictions:
+            self._room.draft(request).read[conflict.name] = self._room.remember_version(request, snapshot)
+        return found
+
+    def _base(self, request: Request, snapshot: Snapshot, name: str = "") -> Element:
+        """Return the CIB for which the client wrote an edit. Raise HTTPException if it is no longer known.
+
+        The default is the version in which the client last read the object or conflict `name`, or else the current one.
+        """
+        read = self._room.draft(request).read.get(name, "") if name else ""
+        key = request.query_params.get("base", read).strip('"')
+        found = self._room.seen_version(request, snapshot, key) if key else snapshot.copy.base
+        if found is None:
+            raise HTTPException(412, f"The configuration version {key} is not available: read the configuration again")
+        return found
 
     async def _drop(self, request: Request) -> Response:
         """Discard a draft."""
@@ -125,8 +147,10 @@ class DraftApi:
         """Return an object in a draft as JSON, crm syntax or XML."""
 
         def make(snapshot: Snapshot) -> Response:
-            copy = self._room.view(request, snapshot)[1].copy
-            return negotiated_response(request, copy, object_of(copy, request.path_params["name"]))
+            draft, view = self._room.view(request, snapshot)
+            element = object_of(view.copy, request.path_params["name"])
+            draft.read[request.path_params["name"]] = self._room.remember_version(request, snapshot)
+            return negotiated_response(request, view.copy, element)
 
         return await self._room.run(request, make)
 
@@ -158,7 +182,14 @@ class DraftApi:
         return await self._change(request, "text edit", lambda copy: add_lines(copy, text))
 
     async def _change(self, request: Request, said: str, work: Callable[[WorkingCopy], None]) -> Response:
-        await self._room.run(request, lambda snapshot: self._room.draft(request).change(snapshot.copy.base, said, work))
+        name = request.path_params.get("name", "")
+
+        def change(snapshot: Snapshot) -> None:
+            draft = self._room.draft(request)
+            draft.change(self._base(request, snapshot, name), said, work)
+            draft.read.pop(name, None)
+
+        await self._room.run(request, change)
         return await self._get(request)
 
     async def _undo(self, request: Request) -> Response:
@@ -176,7 +207,7 @@ class DraftApi:
         told = decode_json(await _text(request), Resolution)
 
         def work(snapshot: Snapshot) -> None:
-            self._room.draft(request).decide(snapshot.copy.base, told.name, told.whose)
+            self._room.draft(request).decide(self._base(request, snapshot, told.name), told.name, told.whose)
 
         await self._room.run(request, work)
         return await self._get(request)
@@ -184,7 +215,7 @@ class DraftApi:
     async def _changes(self, request: Request) -> Response:
         """Return the differences between a draft and the active configuration."""
         await self._room.preload_draft_agents(request)
-        told = await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot))
+        told = await self._room.run(request, lambda snapshot: self._view_model(request, snapshot))
         return _json(DraftChanges(told.contradictions, told.objects))
 
     async def _problems(self, request: Request) -> Response:

@@ -3,22 +3,37 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from urllib.parse import urlencode
 
 import msgspec
+from msgspec.structs import replace
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
+from cib.tree.xml import Element
 from console.drafts.agent_metadata import agent_named, all_agents
 from console.drafts.draft import Draft
-from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines, open_object, save, xml
-from console.drafts.forms import agent_of, as_stored, fill_and_validate
-from console.web.draft_route_helpers import PLACE, DraftContext, reasons
+from console.drafts.editing import (
+    SETS,
+    VIEWS,
+    EditTarget,
+    OpenedObject,
+    content_digest,
+    form,
+    lines,
+    open_object,
+    save,
+    xml,
+)
+from console.drafts.forms import agent_of, differing_input, edited_values, fill_and_validate
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons, submission_of
 from console.web.error_responses import path_of
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
+from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
@@ -31,7 +46,11 @@ _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "
 
 
 class EditorRoutes:
-    """The routes of the object editor. Saving at /drafts/new creates a draft."""
+    """The routes of the object editor. Saving at /drafts/new creates a draft.
+
+    The page returns two hidden fields. `version` identifies the configuration on which the editor was opened, and
+    `content` is a hash of the objects that it showed. An edit is made only on a version that has this content.
+    """
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
@@ -51,7 +70,15 @@ class EditorRoutes:
             return await self._room.run(request, lambda snapshot: self._agents(request, snapshot))
         await self._preload_agent(request, subject)
         view = given.get("view", "form")
-        return await self._room.run(request, lambda snapshot: self._page(request, snapshot, subject, view, {}, []))
+
+        def make(snapshot: Snapshot) -> Response:
+            if sent := self._room.drafts.sent(given.get("once", ""), context_of(request).user):
+                draft, submission = sent  # The user went back to a saved form.
+                page = f"/edit?{submission.editor}&{urlencode({'view': view})}" if submission.editor else ""
+                return RedirectResponse(f"{PLACE}/{draft.name}{page}", 303)
+            return self._page(request, snapshot, snapshot.copy.base, subject, view, {}, [])
+
+        return await self._room.run(request, make)
 
     def _agents(self, request: Request, snapshot: Snapshot) -> Response:
         """Show the page for choosing a new resource's agent."""
@@ -65,7 +92,7 @@ class EditorRoutes:
         def wanted(snapshot: Snapshot) -> Iterable[AgentSpec]:
             if subject.agent:
                 return [agent_named(subject.agent)]
-            copy = self._copy(request, snapshot)
+            copy = self._copy(request, snapshot, snapshot.copy.base)
             found = copy.find(subject.object) if subject.object else None
             agent = (
                 agent_of(copy, open_object(copy, subject, self._room.agents.lookup).thing)
@@ -79,22 +106,24 @@ class EditorRoutes:
     def _draft(self, request: Request) -> Draft | None:
         return self._room.draft(request) if "draft" in request.path_params else None
 
-    def _copy(self, request: Request, snapshot: Snapshot) -> WorkingCopy:
-        """Return the draft's configuration, or the active one if there is no draft yet."""
-        draft = self._draft(request)
-        return snapshot.copy if draft is None else draft.view(snapshot.copy.base).copy
+    def _copy(self, request: Request, snapshot: Snapshot, base: Element) -> WorkingCopy:
+        """Return the configuration of the CIB `base`, with the changes of the requested draft if there is one."""
+        if (draft := self._draft(request)) is not None:
+            return draft.view(base).copy
+        return snapshot.copy if base is snapshot.copy.base else WorkingCopy(base)
 
     def _page(
         self,
         request: Request,
         snapshot: Snapshot,
+        base: Element,
         subject: EditTarget,
         view: str,
         given: dict[str, str],
         why: list[str],
     ) -> Response:
-        """Render the editor, preserving submitted values even if they are invalid."""
-        copy, draft = self._copy(request, snapshot), self._draft(request)
+        """Render the editor for the CIB `base`, preserving submitted values even if they are invalid."""
+        copy, draft = self._copy(request, snapshot, base), self._draft(request)
         there = open_object(copy, subject, self._room.agents.lookup)
         parts = form(copy, there, self._room.agents.lookup)
         views = VIEWS[not parts : len(VIEWS) if there.element is not None else -1]
@@ -102,12 +131,15 @@ class EditorRoutes:
         is_typed = given.get("view") == view
         wrong = fill_and_validate(parts, given) if is_typed else 0
         text = given["text"] if is_typed and "text" in given else _text(copy, there, view)
+        # A live update keeps the open form, so it must not displace the version of that form.
+        is_update = request.headers.get("sec-fetch-dest") == "empty"
+        version = given.get("version") or ("" if is_update else self._room.remember_version(request, snapshot))
         return self._room.page(
             request, snapshot, "draftedit.html", 422 if why or wrong else 200, subject=subject, view=view, views=views,
             parts=parts, name=there.name, kind=there.kind or subject.kind, text=text, why=why, wrong=wrong,
-            draft=draft.name if draft else "",
+            draft=draft.name if draft else "", version=version, content=content_digest(copy, there),
             once=given.get("once") or secrets.token_hex(8), resources=copy.names(*RESOURCES),
-            nodes=copy.all_node_names(),
+            nodes=copy.all_node_names(), saved=[each.form for each in draft.sent] if draft else [],
             open=[] if draft is not None else _open(self._room.drafts.for_user(context_of(request).user)),
         )  # fmt: skip
 
@@ -115,41 +147,91 @@ class EditorRoutes:
         """Save an edit to the draft. Invalid form values are rejected unless the user chooses to save anyway."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         subject, view = _subject(given), given.get("view", "form")
-        await self._preload_agent(request, subject)
+        with suppress(Failure):  # The draft may be gone, and the input must still be returned.
+            await self._preload_agent(request, subject)
 
         def make(snapshot: Snapshot) -> Response:
-            user, once, now = context_of(request).user, given.get("once", "")[:64], snapshot.copy.base
-            if (done := self._room.drafts.sent(once, user)) is not None:
+            if (done := self._room.drafts.duplicate(submission_of(given), context_of(request).user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
-            copy, known = self._copy(request, snapshot), self._room.agents.lookup
-            there = open_object(copy, subject, known)
-            parts = form(copy, there, known)
-            typed = as_stored(parts, given)
-            if view == "form" and "anyway" not in given and fill_and_validate(parts, typed):
-                return self._page(request, snapshot, subject, view, typed, [])
-            draft = self._draft(request) or Draft(user, now)
-            before, name = draft.stage, there.name or given.get("id", "").strip()
-            try:
-                draft.change(
-                    now, name or "text edit", lambda copy: save(copy, open_object(copy, subject, known), view, typed)
-                )
-                if draft.stage is not before:
-                    draft.sent.append(once)
-                    if "draft" not in request.path_params:
-                        self._room.drafts.keep(draft)
-            except (Failure, LanguageError) as error:
-                return self._page(request, snapshot, subject, view, given, reasons(error))
-            if then := given.get("then"):
-                is_kept = draft.stage is not before or "draft" in request.path_params
-                again = {"object": name} if there.element is not None or is_kept else _asked(subject)
-                return RedirectResponse(
-                    f"{PLACE}/{f'{draft.name}/edit' if is_kept else 'new'}?{urlencode({**again, 'view': then})}", 303
-                )
-            if draft.stage is before and "draft" not in request.path_params:
-                return self._page(request, snapshot, subject, view, given, ["Nothing was changed."])
-            return RedirectResponse(f"{PLACE}/{draft.name}", 303)
+            failed: tuple[Element, list[str]] | None = None
+            for base in self._bases(request, snapshot, subject, given):
+                try:
+                    return self._save_on(request, snapshot, base, given)
+                except (Failure, LanguageError) as error:
+                    failed = base, reasons(error)
+            if failed is None:
+                return self._unsaved(request, snapshot, subject, given)
+            return self._page(request, snapshot, failed[0], subject, view, given, failed[1])
 
         return await self._room.run(request, make)
+
+    def _bases(
+        self, request: Request, snapshot: Snapshot, subject: EditTarget, given: dict[str, str]
+    ) -> Iterator[Element]:
+        """Yield the CIBs on which a submitted edit may be made, starting with the one that the user saw.
+
+        The current CIB is needed after a restart of the console, or if the edit refers to an object that is newer.
+        """
+        seen = self._room.seen_version(request, snapshot, given.get("version", ""))
+        for base in dict.fromkeys(each for each in (seen, snapshot.copy.base) if each is not None):
+            try:
+                copy = self._copy(request, snapshot, base)
+                there = open_object(copy, subject, self._room.agents.lookup)
+            except Failure as error:
+                if error.rc != exit_codes.NO_SUCH:
+                    raise
+                continue
+            if content_digest(copy, there) == given.get("content"):
+                yield base
+
+    def _save_on(self, request: Request, snapshot: Snapshot, base: Element, given: dict[str, str]) -> Response:
+        """Make a submitted edit on the CIB `base`, and return the next page. Raises Failure or LanguageError."""
+        subject, view = _subject(given), given.get("view", "form")
+        known = self._room.agents.lookup
+        shown = self._copy(request, snapshot, base)
+        there = open_object(shown, subject, known)
+        parts = form(shown, there, known)
+        edited = edited_values(parts, given)
+        action = "remove" if "remove" in given else view
+        if action == "form" and "anyway" not in given and fill_and_validate(parts, edited):
+            return self._page(request, snapshot, base, subject, view, given, [])
+        is_new = "draft" not in request.path_params
+        draft = self._draft(request) or Draft(context_of(request).user, base)
+        before = draft.stage
+        name = there.name or given.get("id", "").strip()
+        said = f"{name} removed" if action == "remove" else name or "text edit"
+        draft.change(base, said, lambda copy: save(copy, open_object(copy, subject, known), action, edited))
+        is_changed = draft.stage is not before
+        editor = urlencode({"object": name} if name and (is_changed or there.name) else _asked(subject))
+        if is_changed:
+            can_reopen = action != "remove" and (name or subject.kind in (*SETS, "all"))
+            draft.sent.append(replace(submission_of(given), editor=editor if can_reopen else ""))
+            if is_new:
+                self._room.drafts.keep(draft)
+        is_kept = is_changed or not is_new
+        if then := given.get("then"):
+            page = f"{draft.name}/edit" if is_kept else "new"
+            return RedirectResponse(f"{PLACE}/{page}?{editor}&{urlencode({'view': then})}", 303)
+        if not is_kept:
+            return self._page(request, snapshot, base, subject, view, given, ["Nothing was changed."])
+        return RedirectResponse(f"{PLACE}/{draft.name}", 303)
+
+    def _unsaved(self, request: Request, snapshot: Snapshot, subject: EditTarget, given: dict[str, str]) -> Response:
+        """Return the input to the user, because the version that it was written for is no longer known."""
+        try:
+            draft = self._draft(request)
+        except Failure:
+            draft = None
+        copy = snapshot.copy if draft is None else draft.view(snapshot.copy.base).copy
+        known = self._room.agents.lookup
+        exists = not subject.object or copy.find(subject.object) is not None
+        parts = form(copy, open_object(copy, subject, known), known) if exists else []
+        query = urlencode({**_asked(subject), "view": given.get("view", "form")})
+        editor = f"{PLACE}/{'new' if draft is None else f'{draft.name}/edit'}?{query}"
+        return self._room.page(
+            request, snapshot, "draftunsaved.html", 409, text=given.get("text"), values=differing_input(parts, given),
+            editor=editor if exists else "", once=given.get("once", ""),
+        )  # fmt: skip
 
 
 def _subject(given: dict[str, str]) -> EditTarget:

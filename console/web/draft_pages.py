@@ -12,9 +12,10 @@ from starlette.routing import Route
 
 from cib.catalogue.object_kinds import OBJECTS
 from console.drafts.browser_backup import BrowserCopy, browser_backup, restore_draft
-from console.drafts.delete_and_revert import remove, revert
+from console.drafts.delete_and_revert import revert
 from console.drafts.editing import SETS
 from console.drafts.store import apply_request
+from console.drafts.views import DraftView
 from console.web.action_confirmation import PATIENCE_S, needs_login
 from console.web.draft_route_helpers import PLACE, DraftContext, reasons, status_of
 from console.web.request_bodies import form_of
@@ -105,7 +106,12 @@ class DraftPages:
         """Render a draft with its preview. `refused` is an error from the user's last request."""
         await self._room.preload_draft_agents(request)
         shown, why_not = None, list[str]()
-        told = await self._room.run(request, lambda snapshot: self._room.view_model(request, snapshot))
+
+        def read(snapshot: Snapshot) -> tuple[DraftView, str]:
+            found = self._room.view_model(request, snapshot)
+            return found, self._room.remember_version(request, snapshot) if found.contradictions else ""
+
+        told, version = await self._room.run(request, read)
         can_apply = bool(told.names and not told.contradictions)
         try:
             shown = await self._room.effects(request, PATIENCE_S) if can_apply else None
@@ -120,13 +126,14 @@ class DraftPages:
                 shown=shown, why_not=why_not, refused=reasons(refused) if refused is not None else [],
                 login_is_old=shown is not None and needs_login(context_of(request), shown),
                 order=apply_request(draft) if is_waiting else None, again=is_waiting,
-                kept=msgspec.json.encode(browser_backup(draft)).decode(),
+                kept=msgspec.json.encode(browser_backup(draft)).decode(), version=version,
+                saved=[each.form for each in draft.sent],
             )  # fmt: skip
 
         return await self._room.run(request, make)
 
     async def _do(self, request: Request) -> Response:
-        """Handle a button on a draft's page: undo, redo, resolve, revert, remove, discard or restore."""
+        """Handle a button on a draft's page: undo, redo, resolve, revert, discard or restore."""
         given = await form_of(request)
 
         def work(snapshot: Snapshot) -> str:
@@ -141,11 +148,12 @@ class DraftPages:
                 case "redo":
                     draft.redo()
                 case "decide":
-                    draft.decide(now, name, given.get("whose", ""))
+                    seen = self._room.seen_version(request, snapshot, given.get("version", ""))
+                    if seen is None:
+                        raise LanguageError("", f"the conflict in {name} may have changed: review it again")
+                    draft.decide(seen, name, given.get("whose", ""))
                 case "leave":
                     draft.change(now, f"{name} reverted", lambda copy: revert(copy, name))
-                case "remove":
-                    draft.change(now, f"{name} removed", lambda copy: remove(copy, name))
                 case "drop":
                     self._room.drafts.drop(draft.name, draft.user)
                     return f"{PLACE}?thrown={quote(draft.name)}"

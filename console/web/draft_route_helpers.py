@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
+import hashlib
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import wraps
 from typing import TypeVar
 from weakref import WeakKeyDictionary
@@ -11,8 +12,10 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
+from cib.tree.xml import Element
 from console.drafts.agent_metadata import KnownAgents
-from console.drafts.draft import Draft, DraftedConfiguration
+from console.drafts.draft import Draft, DraftedConfiguration, Submission
+from console.drafts.seen_versions import SeenVersions
 from console.drafts.store import Drafts, apply_request
 from console.drafts.validation import DraftProblem, agents_in, problems_of
 from console.drafts.views import DraftView, build_draft_view
@@ -45,6 +48,7 @@ class DraftContext:
         self.order_queue = order_queue
         self.agreeing = ConfirmationFlow(engine, order_queue)
         self.agents = KnownAgents()
+        self._versions = SeenVersions()
         self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
             WeakKeyDictionary()
         )
@@ -76,6 +80,14 @@ class DraftContext:
     async def preload_draft_agents(self, request: Request) -> None:
         """Preload the metadata of all agents in the requested draft."""
         await self.preload_agents(request, lambda snapshot: agents_in(self.view(request, snapshot)[1]))
+
+    def remember_version(self, request: Request, snapshot: Snapshot) -> str:
+        """Keep the configuration that a response shows, and return the key for `seen_version`."""
+        return self._versions.remember(context_of(request).user, snapshot.copy.base)
+
+    def seen_version(self, request: Request, snapshot: Snapshot, key: str) -> Element | None:
+        """Return a CIB that the user has seen, or None if it is no longer known."""
+        return self._versions.find(context_of(request).user, key, snapshot.copy.base)
 
     def draft(self, request: Request) -> Draft:
         """Return the draft named in the URL. Raises Failure."""
@@ -123,6 +135,11 @@ class DraftContext:
     ) -> HTMLResponse:
         """Render a page in the Configuration section."""
         return HTMLResponse(render(template, place=PLACE, **self.head(snapshot, request), **values), status)
+
+
+def submission_of(given: Mapping[str, str]) -> Submission:
+    """Return the identity of a submitted form."""
+    return Submission(given.get("once", "")[:64], hashlib.sha256(ascii(sorted(given.items())).encode()).hexdigest())
 
 
 def reasons(error: Failure | LanguageError) -> list[str]:

@@ -24,7 +24,7 @@ from console.drafts.wizards import (
     wizard_parts,
     wizard_values,
 )
-from console.web.draft_route_helpers import PLACE, DraftContext, reasons
+from console.web.draft_route_helpers import PLACE, DraftContext, reasons, submission_of
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
@@ -110,7 +110,7 @@ class WizardPages:
     async def _prepare(self, request: Request, wizard: Wizard, given: dict[str, str]) -> Checked | None:
         """Have the privileged process check the nodes and store the secrets. Return None if this session cannot."""
         context = context_of(request)
-        if context.account is None or self._room.drafts.sent(given.get("once", "")[:64], context.user) is not None:
+        if context.account is None or self._room.drafts.duplicate(submission_of(given), context.user) is not None:
             return None
         try:
             result = await context.account.prepare_wizard(wizard.name, wizard_values(wizard, given))
@@ -161,9 +161,13 @@ class WizardPages:
         name = given.get("draft") or request.query_params.get("draft", "")
 
         def make(snapshot: Snapshot) -> Response:
-            user, why, once = context_of(request).user, list[str](), given.get("once", "")[:64]
-            if (done := self._room.drafts.sent(once, user)) is not None:
+            user = context_of(request).user
+            why: list[str] = []
+            submission = submission_of(given)
+            if (done := self._room.drafts.duplicate(submission, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
+            if not given and (sent := self._room.drafts.sent(request.query_params.get("once", ""), user)):
+                return RedirectResponse(f"{PLACE}/{sent[0].name}", 303)  # The user went back to a saved form.
             now = snapshot.copy.base
             accepted = ""
             draft = self._room.drafts.find(name, user) if name else Draft(user, now)
@@ -173,7 +177,7 @@ class WizardPages:
             if given and not is_wrong:
                 try:
                     draft.change(now, title, lambda copy: place(copy, given))
-                    draft.sent.append(once)
+                    draft.sent.append(submission)
                     if not name:
                         self._room.drafts.keep(draft)
                     return RedirectResponse(f"{PLACE}/{draft.name}", 303)
@@ -182,7 +186,8 @@ class WizardPages:
                     accepted = error.digest if isinstance(error, _Warnings) else ""
             return self._room.page(
                 request, snapshot, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
-                wrong=is_wrong, once=once or secrets.token_hex(8), draft=name, nodes=copy.node_names(), before=before(),
+                wrong=is_wrong, once=submission.form or secrets.token_hex(8), draft=name,
+                nodes=copy.node_names(), before=before(),
                 accepted=accepted,
             )  # fmt: skip
 

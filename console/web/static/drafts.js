@@ -1,9 +1,8 @@
 // Backs up form input and drafts in the browser, so that they survive an expired session or a node failure.
 // Secrets are never stored.
 
-const TYPED = "typed:"; // Key prefix for form input, followed by the user and URL. keys.js clears it on logout.
+const TYPED = "typed:"; // Key prefix for form input, followed by the user and subject. keys.js clears it on logout.
 const DRAFT = "draft:"; // Key prefix for drafts, followed by the draft ID.
-const SENT = "sent"; // The last submitted form. Its backup is deleted when the resulting draft is shown.
 const KEPT_MS = 30 * 86_400_000;
 const form = document.getElementById("edit");
 const shown = document.getElementById("draft");
@@ -25,7 +24,7 @@ const keys = (start) => withStorage("localStorage", (kept) => Object.keys(kept).
 
 // --- forms
 
-const address = `${TYPED}${document.body.dataset.user} ` + location.pathname + location.search;
+const address = `${TYPED}${document.body.dataset.user} ` + form?.dataset.subject;
 const fields = () => [...form.elements].filter((each) => each.name && !["hidden", "password", "submit"].includes(each.type));
 
 /** Mask the secrets in crm syntax or XML. The server restores the masked values that it knows. */
@@ -38,28 +37,48 @@ function masked(text) {
     .replace(new RegExp(`(value=)(${value})([^>]*?name="(?:${names})")`, "gi"), '$1"******"$3');
 }
 
-function saveInput() {
-  const typed = fields().map((each) => [each.name, masked(each.value)]);
-  remember(address, { at: Date.now(), user: document.body.dataset.user, typed });
+const labelOf = (field) => field.labels[0]?.firstChild.textContent.trim() ?? field.name;
+const originals = new Map(); // The value of each field when the editor was opened, by name.
+
+/** Return a field's value without secrets. The name of a custom attribute is in the field before it. */
+function storedValue(field) {
+  const name = field.name.includes("+") && form.elements[field.name.replace(/\.value$/, ".name")];
+  return name && name !== field && masked(`${name.value}=x`) !== `${name.value}=x` ? "" : masked(field.value);
 }
 
-/** Restore the saved input of this form and show a notice. */
-function restoreInput() {
-  const kept = recall(address);
-  if (!kept) return;
-  let isOther = false;
-  for (const [name, value] of kept.typed) {
+/** Save the fields that the user has changed, and the version that they were changed in. */
+function saveInput() {
+  const edits = fields()
+    .map((each) => ({ name: each.name, label: labelOf(each), was: originals.get(each.name) ?? "", value: storedValue(each) }))
+    .filter(({ was, value }) => was !== value);
+  const [once, version, content] = ["once", "version", "content"].map((name) => form.elements[name]?.value);
+  if (edits.length) remember(address, { at: Date.now(), user: document.body.dataset.user, once, version, content, edits });
+  else forget(address);
+}
+
+/** Restore the saved input of this form and show a notice. A field that another user has changed keeps its value. */
+function restoreInput(kept) {
+  const skipped = [];
+  for (const { name, label, was, value } of kept.edits) {
     const field = fields().find((each) => each.name === name);
-    if (!field || field.value === value) continue;
+    if (field?.matches("textarea")) {
+      // The text was written for the saved version. The server merges it into the current one.
+      form.elements.version.value = kept.version;
+      form.elements.content.value = kept.content;
+      originals.set(name, was);
+    } else if (!field || labelOf(field) !== label || ![was, value].includes(masked(field.value))) {
+      skipped.push(`${label}: ${value || "(not set)"}`);
+      continue;
+    }
     field.value = value;
     field.closest("details")?.setAttribute("open", "");
-    isOther = true;
+    addRow({ target: field });
   }
-  if (!isOther) return;
   const note = document.createElement("p");
   note.className = "notice";
   note.setAttribute("role", "status");
   note.append("Your unsaved input was restored, except for passwords. ");
+  if (skipped.length) note.append(`Another user has changed these fields, so your values were not restored: ${skipped.join(", ")}. `);
   const button = document.createElement("button");
   button.type = "button";
   button.textContent = "Discard";
@@ -69,6 +88,20 @@ function restoreInput() {
   });
   note.append(button);
   form.prepend(note);
+  saveInput();
+}
+
+/** Show line numbers beside a text area. */
+function numberLines(text) {
+  const numbers = text.previousElementSibling;
+  const update = () => {
+    numbers.textContent = text.value.split("\n").map((_, place) => place + 1).join("\n");
+    numbers.scrollTop = text.scrollTop;
+  };
+  numbers.hidden = false;
+  text.addEventListener("input", update);
+  text.addEventListener("scroll", () => (numbers.scrollTop = text.scrollTop));
+  update();
 }
 
 /** Validate a field while the user types, and show the expected format. */
@@ -101,14 +134,33 @@ function addRow({ target }) {
   last.after(next);
 }
 
+// Delete the input that has expired, or that the server has received.
+const received = document.querySelector("[data-saved]")?.dataset.saved.split(" ") ?? [];
+for (const key of keys(TYPED).concat(keys(DRAFT))) {
+  const kept = recall(key);
+  if (!(kept?.at > Date.now() - KEPT_MS) || received.includes(kept.once)) forget(key);
+}
+
 if (form) {
-  if (!form.querySelector("[role=alert]") && !document.querySelector("main > [role=alert]")) restoreInput();
+  const kept = recall(address);
+  for (const each of fields()) originals.set(each.name, storedValue(each));
+  if ("returned" in form.dataset) for (const { name, was } of kept?.edits ?? []) originals.set(name, was);
+  else if (kept) restoreInput(kept);
+  form.querySelectorAll("textarea").forEach(numberLines);
   form.addEventListener("input", (event) => {
     check(event);
     addRow(event);
     saveInput();
   });
-  form.addEventListener("submit", () => withStorage("sessionStorage", (kept) => kept.setItem(SENT, address)));
+  // With the form's ID in the URL, the Back button leads into the draft instead of starting a second one.
+  form.addEventListener("submit", () => {
+    const here = new URL(location);
+    for (const name of ["once", "object", "kind", "agent", "view"]) {
+      if (form.elements[name]?.type === "hidden") here.searchParams.set(name, form.elements[name].value);
+    }
+    history.replaceState(null, "", here);
+  });
+  addEventListener("pageshow", ({ persisted }) => persisted && location.replace(location.href));
   // Live updates must not overwrite the form.
   document.addEventListener("renew", ({ detail }) => {
     detail.getElementById("edit")?.replaceWith(detail.importNode(form, true));
@@ -140,15 +192,7 @@ function restoreForm(key, kept) {
   return line;
 }
 
-for (const key of keys(TYPED).concat(keys(DRAFT))) {
-  if (!(recall(key)?.at > Date.now() - KEPT_MS)) forget(key);
-}
 if (shown) {
-  const sent = withStorage("sessionStorage", (kept) => kept.getItem(SENT));
-  if (sent) {
-    forget(sent);
-    withStorage("sessionStorage", (kept) => kept.removeItem(SENT));
-  }
   const { draft, user, state } = shown.dataset;
   const content = JSON.parse(shown.dataset.kept);
   if (state === "open" && content.names.length) remember(DRAFT + draft, { at: Date.now(), user, draft: content });
