@@ -19,6 +19,7 @@ SLOW = (
     "unit/cib/test_power_cuts.py", "unit/console/test_command.py", "unit/console/test_drafts",
     "unit/console/test_hidden.py", "unit/console/test_keyboard.py", "unit/console/test_limits.py",
     "unit/console/test_history", "unit/console/test_concurrent_drafts.py", "unit/console/test_process.py",
+    "unit/console/test_open_editors.py", "unit/console/test_two_users_in_browser.py",
     "unit/console/test_proxy.py", "unit/console/test_wizard_pages.py", "unit/crmd/monitoring/test_alert_examples.py",
     "unit/crmd/membership/test_rejoin_after_shutdown.py", "unit/crmd/daemon/test_chaos.py",
     "unit/crmd/daemon/test_daemon_crashes.py", "unit/crmd/membership/test_file_changes.py",

@@ -89,6 +89,8 @@ class Draft:
         packed = _packed(now)
         self._at: tuple[tuple[DraftStage, ...], int] = (DraftStage(next(_numbers), "", (), packed, packed),), 0
         """All stages and the index of the current one."""
+        self.rejected: tuple[int, tuple[str, ...]] = 0, ()
+        """The number of the stage that the cluster last rejected, and its errors."""
         self._seen: tuple[Element, bool, DraftedConfiguration] | None = None
         self.sent: deque[Submission] = deque(maxlen=STEPS_MAX)
         """The submitted forms, used to ignore duplicate submissions."""

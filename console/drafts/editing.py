@@ -142,8 +142,9 @@ def xml(subject: OpenedObject) -> str:
 
 
 def content_digest(copy: WorkingCopy, subject: OpenedObject) -> str:
-    """Return a hash of the existing objects that an editor shows. Secrets are masked, so the hash reveals none."""
-    return hashlib.sha256(_shown(copy, subject, "text").encode()).hexdigest()[:32]
+    """Return a hash of the existing objects that an editor shows, with secrets masked. Return "" for none."""
+    text = _shown(copy, subject, "text")
+    return hashlib.sha256(text.encode()).hexdigest()[:32] if text else ""
 
 
 def _shown(copy: WorkingCopy, subject: OpenedObject, view: str) -> str:

@@ -22,7 +22,7 @@ from console.drafts.form_fields import (
     with_values,
 )
 from console.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
-from ipc.access.secret_masking import MASK, is_masked
+from ipc.access.secret_masking import shown
 from manage.agents.metadata import AgentMetadata
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import (
@@ -168,4 +168,4 @@ def differing_input(parts: list[FieldGroup], given: Mapping[str, str]) -> list[t
     ]
     sets = dict.fromkeys(name.partition(NEW)[0] for name in given if NEW in name)
     rows += [row for keyword in sets for row in custom_rows(given, keyword)]
-    return [(name, MASK if is_masked(name, value) else value) for name, value in rows]
+    return [(name, shown(name, value)) for name, value in rows]

@@ -30,7 +30,7 @@ class SeenVersions:
         if key is None:
             # A CIB file can be edited without a change of its version.
             key = f"{version}-{secrets.token_hex(4)}" if version in kept else version
-        kept[key] = kept.pop(key, None) or (checksum, zlib.compress(serialise(cib), 1))
+        kept[key] = kept.pop(key) if key in kept else (checksum, zlib.compress(serialise(cib), 1))
         while len(kept) > VERSIONS_MAX or (len(kept) > 2 and sum(len(data) for _, data in kept.values()) > BYTES_MAX):
             del kept[next(iter(kept))]
         return key

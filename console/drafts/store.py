@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
 
+from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import Draft, DraftStage, Submission, copy_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.change.operation import ChangeRejected, make_change
 from manage.cib_backend import Backend
-from manage.configuration.commit import Conflict, commit
-from manage.configuration.secrets_check import check_masks
+from manage.configuration.commit import Conflict
+from manage.configuration.precommit_checks import CheckPolicy
+from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
-from manage.frontend.actions.cib_without_status import WithoutStatus
-from manage.frontend.actions.dry_run import MemoryBackend
+from manage.frontend.actions.job_dialogue import JobDialogue
 
 APPLY = "draft.apply"
 """The action that applies a draft. Its target, `DRAFT.STAGE`, identifies the stage that was previewed."""
@@ -30,6 +35,7 @@ class Drafts:
     """
 
     def __init__(self) -> None:
+        self.agents = KnownAgents()
         self._drafts: dict[str, Draft] = {}
         self._thrown: dict[str, Draft] = {}
         """Recently discarded drafts, which can still be restored."""
@@ -108,12 +114,30 @@ class Drafts:
         if number != str(stage.number):
             raise Failure(exit_codes.OLD, "the draft has changed since the preview: review it again")
 
-        def work(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-            apply(stage, backend)
-            if not isinstance(backend, MemoryBackend):
-                draft.applied = stage.number
+        def rehearse(backend: Backend, order: Order, tell: ProgressCallback) -> None:
+            with _naming_conflicts():
+                make_change(backend, copy_of(stage))
 
-        return ActionDefinition("Apply", f"Apply {title_of(stage)}", "", work)
+        def apply(approval: Approval | None, backend: Backend, order: Order, tell: ProgressCallback) -> None:
+            try:
+                with _naming_conflicts():
+                    checks = CheckPolicy(monitors=backend.live)
+                    make_change(backend, copy_of(stage), checks, JobDialogue(tell, approval))
+            except ChangeRejected as error:
+                draft.rejected = stage.number, tuple(each.sentence() for each in error.review.errors)
+                raise
+            draft.applied = stage.number
+
+        rejected, errors = draft.rejected
+        return ActionDefinition(
+            "Apply",
+            f"Apply {title_of(stage)}",
+            "",
+            rehearse,
+            agents=self.agents,
+            errors=errors if rejected == stage.number else (),
+            approved_work=lambda approval: partial(apply, approval),
+        )
 
 
 def apply_request(draft: Draft) -> Order:
@@ -127,13 +151,11 @@ def title_of(stage: DraftStage) -> str:
     return f"the draft of {named}{f' and {more} more' if more > 0 else ''}" if named else "an empty draft"
 
 
-def apply(stage: DraftStage, backend: Backend) -> None:
-    """Commit a draft's changes atomically on top of the current configuration. On Failure, nothing is written."""
-    copy = copy_of(stage)
-    if masked := check_masks(copy):
-        raise Failure(exit_codes.DATA_ERROR, masked[0].text)
+@contextmanager
+def _naming_conflicts() -> Iterator[None]:
+    """Convert a conflict into a message that refers to the draft."""
     try:
-        commit(copy, WithoutStatus(backend))
+        yield
     except Conflict as error:
         names = ", ".join(error.objects)
         raise Failure(

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from cib.tree.xml import Element
 from console.drafts.draft import Draft, DraftedConfiguration
+from console.drafts.problems import DraftProblem
 from console.drafts.text_editing import with_members
-from console.drafts.validation import DraftProblem
 from ipc.access.secret_masking import PATTERNS
 from manage.configuration.merge_documents import MergeConflict
 from manage.configuration.sections import kind_of, object_id

@@ -106,7 +106,7 @@ class ConfirmationFlow:
     async def _recheck(
         self, visitor: RequestContext, agreement: Confirmation, within_s: float
     ) -> ConfirmedAction | Shown:
-        """Check that an action would still interrupt only the resources that the user agreed to.
+        """Check that an action would still do only what the user agreed to.
 
         If the check is too slow, require a new confirmation.
         """

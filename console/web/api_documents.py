@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from console.drafts.validation import DraftProblem
+from console.drafts.problems import DraftProblem
 from console.drafts.views import Changed, Contradiction
 from console.history.node_history_files import Missing
 from manage.frontend.view_models.last_operations import Event

@@ -5,7 +5,7 @@ Generated clients name their classes after these strings. Keep the string when y
 
 from __future__ import annotations
 
-from console.drafts import validation, views
+from console.drafts import problems, views
 from console.history import (
     configuration_diff,
     configuration_versions,
@@ -92,7 +92,7 @@ SCHEMA_NAMES: dict[str, type] = {
     "Documents": rollback.Documents,
     "DraftChanges": api_documents.DraftChanges,
     "DraftList": api_documents.DraftList,
-    "DraftProblem": validation.DraftProblem,
+    "DraftProblem": problems.DraftProblem,
     "DraftProblems": api_documents.DraftProblems,
     "DraftSummary": api_documents.DraftSummary,
     "DraftView": views.DraftView,

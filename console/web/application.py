@@ -211,7 +211,7 @@ def _head(snapshot: Snapshot, request: Request) -> dict[str, object]:
 def _status_page(snapshot: Snapshot, request: Request) -> dict[str, object]:
     return {
         "health": health(snapshot),
-        "plans": [step.text for step in snapshot.supposed_steps if not step.blocked] if snapshot.is_whole else [],
+        "plans": [step.text for step in snapshot.next_steps if not step.blocked],
         "nodes": nodes(snapshot),
         "services": service_summary(snapshot),
         "incidents": last_incidents(snapshot),

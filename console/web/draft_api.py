@@ -256,7 +256,7 @@ class DraftApi:
             if wanted not in ("*", etag(snapshot.copy)):
                 raise HTTPException(412, f"The configuration version is now {etag(snapshot.copy)}, not {wanted}")
             errors = [each for each in self._room.problems(request, snapshot) if each.severity == "error"]
-            if errors and not told.force:
+            if not told.force and (errors or (agreement.approval and agreement.approval.errors)):
                 text = "the draft has validation errors: correct them, or set 'force' to apply it anyway"
                 raise Failure(exit_codes.DATA_ERROR, text, tuple(f"{each.object}: {each.text}" for each in errors))
 

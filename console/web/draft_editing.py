@@ -181,7 +181,7 @@ class EditorRoutes:
                 if error.rc != exit_codes.NO_SUCH:
                     raise
                 continue
-            if content_digest(copy, there) == given.get("content"):
+            if content_digest(copy, there) == given.get("content", ""):
                 yield base
 
     def _save_on(self, request: Request, snapshot: Snapshot, base: Element, given: dict[str, str]) -> Response:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import wraps
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from starlette.requests import Request
@@ -13,11 +13,10 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from cib.tree.xml import Element
-from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import Draft, DraftedConfiguration, Submission
+from console.drafts.problems import DraftProblem, agents_in, problems_of
 from console.drafts.seen_versions import SeenVersions
 from console.drafts.store import Drafts, apply_request
-from console.drafts.validation import DraftProblem, agents_in, problems_of
 from console.drafts.views import DraftView, build_draft_view
 from console.web.action_confirmation import ConfirmationFlow
 from console.web.error_responses import path_of, problem
@@ -30,6 +29,7 @@ from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
 from manage.frontend.actions.action_queue import ActionQueue, Shown
 from manage.frontend.actions.definitions import Order
+from manage.frontend.actions.preview import review_of
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 from manage.language.parsed_objects import AgentSpec
@@ -40,6 +40,15 @@ STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIEN
 PLACE = "/drafts"
 
 
+class _Validation(NamedTuple):
+    """The last validation of a draft."""
+
+    inputs: tuple[DraftedConfiguration, float]
+    status: tuple[int, int, int] | None
+    """The version of the CIB, if the result depends on its status."""
+    problems: list[DraftProblem]
+
+
 class DraftContext:
     """Gives draft routes access to the draft store, agent metadata and action confirmation."""
 
@@ -47,12 +56,9 @@ class DraftContext:
         self.engine, self.head, self.drafts = engine, head, drafts
         self.order_queue = order_queue
         self.agreeing = ConfirmationFlow(engine, order_queue)
-        self.agents = KnownAgents()
+        self.agents = drafts.agents
         self._versions = SeenVersions()
-        self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
-            WeakKeyDictionary()
-        )
-        """The inputs and result of each draft's last validation."""
+        self._checked: WeakKeyDictionary[Draft, _Validation] = WeakKeyDictionary()
 
     def route(self, address: str, work: Callable[[Request], Awaitable[Response]], *methods: str) -> Route:
         """Return a route that converts expected errors to error responses. The default method is GET."""
@@ -106,18 +112,21 @@ class DraftContext:
     def problems(self, request: Request, snapshot: Snapshot) -> list[DraftProblem]:
         """Return the validation problems of the requested draft, errors first."""
         draft, view = self.view(request, snapshot)
-        looked_at = view, self.agents.since
+        inputs = view, self.agents.since
+        status = snapshot.reading.document.version
         known = self._checked.get(draft)
-        if known is None or known[0] != looked_at:
-            found = problems_of(view, self.agents, live=snapshot.reading.live is not None)
-            known = self._checked[draft] = looked_at, found
-        return known[1]
+        if known is None or known.inputs != inputs or known.status not in (None, status):
+            review = review_of(snapshot, view.copy.cib, self.agents)
+            found = problems_of(review) if view.names else []
+            known = self._checked[draft] = _Validation(inputs, status if review.is_predicted else None, found)
+        return known.problems
 
     async def effects(self, request: Request, within_s: float) -> Shown | None:
         """Return the draft's preview, or None if it is not ready in time.
 
         Raise Failure if the draft cannot be applied.
         """
+        await self.preload_draft_agents(request)
         order = await self.run(request, lambda snapshot: self._order(request, snapshot))
         return await self.agreeing.preview(context_of(request), order, within_s)
 

@@ -30,6 +30,7 @@ _CHECK_S = 10.0
 _PROGRESS_S = 0.25
 _ASKED_AGAIN = {
     "more": "Nothing was done. The cluster has changed, and the action would now interrupt more. Confirm it again.",
+    "changed": "Nothing was done, because the configuration has changed since the preview. Confirm this new preview.",
     "late": "Nothing was done, because the preview was too old. Confirm this new preview.",
 }
 
@@ -73,11 +74,12 @@ def preview_page(shown: Shown) -> list[Span]:
     page = [Span(_ASKED_AGAIN[shown.why], WRONG)] if shown.why else []
     if preview.is_partial:
         page.append(Span("Resources that your ACL hides may be interrupted. They are not listed.", RISK))
-    elif not preview.interrupts:
+    elif not (preview.interrupts or preview.stays_down or preview.is_unseen):
         page.append(Span("No running resources will be interrupted.", WELL))
     interruptions = [Span(each, WRONG) for each in preview.interrupts]
     return [
         *page,
+        *section("These resources will stay down", [Span(each, WRONG) for each in preview.stays_down.values()]),
         *map(Span, preview.notes),
         *section(f"This will interrupt running resources ({len(interruptions)})", interruptions),
         *section("The cluster will also" if interruptions else "The cluster will", preview.will),

@@ -84,12 +84,16 @@ def check_move(copy: WorkingCopy, moved: Constrained, *, allow_later: bool = Fal
     if after.needs_promotion(part) and node in after.running_on(part):
         text = f"'{name}' was not moved: it would not be promoted on {node}. To see why, run 'crm explain {name}'"
         raise ActionError(exit_codes.ERROR, text)
-    explanation = CauseTracer(current.scheduled).explain(part, node or None)
-    ways = (way for each in explanation.parts for way in remedies_for(each, on_one_node=bool(node)))
-    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEAR_COMMAND))
+    # The node that the resource leaves is omitted, because only the move's own ban excludes it.
+    destinations = [node] if node else [each for each in copy.all_node_names() if each != moved.left]
+    tracer = CauseTracer(current.scheduled)
+    explanations = [tracer.explain(part, each) for each in destinations]
+    first, *others = [text_lines(each)[0] for each in explanations] or ["the cluster has no other node"]
+    ways = (way for found in explanations for each in found.parts for way in remedies_for(each, on_one_node=True))
+    advice = (f"To change it: {way}" for way in ways if not node or way.action != CLEAR_COMMAND)
     where = f"on {node}" if node else "anywhere else"
-    text = f"'{name}' was not moved: it would not run {where}: {text_lines(explanation)[0]}"
-    raise ActionError(exit_codes.ERROR, text, details)
+    text = f"'{name}' was not moved: it would not run {where}: {first}"
+    raise ActionError(exit_codes.ERROR, text, tuple(dict.fromkeys((*others, *advice))))
 
 
 def can_move(cib: Element, resource: str, node: str) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -11,18 +10,12 @@ from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element, find_by_id
 from cib.values.validation_reports import Report
 from ipc.access.secret_files import MARK
-from ipc.lazy_import import on_demand
 from lrmd.classes.ocf import OWN_PROVIDER
 from manage import controller_connection
 from manage.agents.metadata import built_in_agent
 from manage.configuration.agents_check import changed_primitives
 from manage.configuration.working_copy import WorkingCopy
 from ocf.agent import Agent, AgentError
-
-if TYPE_CHECKING:
-    from manage.effects import affected_services
-else:
-    affected_services = on_demand("manage.effects.affected_services")
 
 INVALID_VALUE = "agent.parameter.value"
 _DEFAULT = "#default"
@@ -75,19 +68,3 @@ def _problems(agent: Agent, given: dict[str, str], missing: bool) -> Iterator[tu
         found = [(True, error.reason)]
     # The value of a secret is in a file on the nodes.
     yield from ((is_fatal, text) for is_fatal, text in found if MARK not in text)
-
-
-def tolerate_harmless(copy: WorkingCopy, reports: list[Report]) -> list[Report]:
-    """Downgrade the errors of `check_values` to warnings if the change interrupts no service.
-
-    A script may create a resource with a placeholder, and set the real value with its next command.
-    """
-    if not any(each.code == INVALID_VALUE and each.severity == "error" for each in reports):
-        return reports
-    if interrupts_service(copy):
-        return reports
-    return [replace(each, severity="warning") if each.code == INVALID_VALUE else each for each in reports]
-
-
-def interrupts_service(copy: WorkingCopy) -> bool:
-    return any(each.is_interrupted for each in affected_services.affected_services(copy) or ())

@@ -25,6 +25,7 @@ from manage.drill.forecast_inputs import Evidence, with_ha_cf
 from manage.frontend.cib_source import ClusterOrigin, ConnectionStatus, LoadedCib
 from manage.frontend.health_assessment import Assessment
 from manage.replication.replica_sync_state import Sync
+from manage.simulation.cluster_plan import ClusterPlan
 from manage.simulation.inactive_resources import explain_inactive
 from manage.simulation.placement_explanation import remedies_for
 from manage.simulation.transition_steps import PlannedStep, planned_steps
@@ -275,20 +276,24 @@ class Snapshot:
     @property
     def plans(self) -> list[str]:
         """Return the planned actions as text, such as `move db from n1 to n2`."""
-        return [step.text for step in self.supposed_steps] if self.is_whole else []
+        return [step.text for step in self.next_steps]
 
     @cached_property
-    def supposed_steps(self) -> list[PlannedStep]:
-        """Return the actions that the scheduler plans from the part of the CIB that the user may read.
-
-        If ACLs hide part of the CIB, these are not the cluster's real actions. They are then useful only for comparing
-        the plans before and after a change.
-        """
+    def next_steps(self) -> list[PlannedStep]:
+        """Return the steps of the next transition, or an empty list if the snapshot lacks part of the CIB."""
+        if not self.is_whole:
+            return []
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
             return planned_steps(self.summary)
         with paused_gc():
             return planned_steps(summarize(decide(self.at)))
+
+    @cached_property
+    def plan(self) -> ClusterPlan:
+        """Return the plan against which a change is predicted."""
+        reading = self.reading
+        return ClusterPlan(reading.document.root, self.at, sanitized=reading.masked, state=lambda: self._state)
 
     def explanation(self, resource: str, node: str = "") -> Explanation:
         """Explain a resource's placement, optionally for one node. Raise Failure for an unknown name."""

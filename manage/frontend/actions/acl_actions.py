@@ -6,7 +6,6 @@ from functools import partial
 
 from cib.access.acls import Subject
 from cib.configuration import cluster_options
-from cib.document import Document
 from manage.actions.acl_roles import (
     ALL,
     LOOK,
@@ -19,7 +18,6 @@ from manage.actions.acl_roles import (
 )
 from manage.actions.edit_configuration import edit, set_property
 from manage.cib_backend import Backend
-from manage.frontend.actions.cib_without_status import WithoutStatus
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 
 _COMMAND = "crm cluster remote role"
@@ -27,7 +25,6 @@ _OFF = "ACLs are disabled, so all users have full access. This change takes effe
 
 
 def _assign_role(role: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    backend = WithoutStatus(backend)
     before = _role_now(backend, order.name)
     edit(backend, lambda copy: assign_role(copy, order.name, role))
     tell(f"{order.name} {ROLE_DESCRIPTIONS[role]}.")
@@ -37,7 +34,6 @@ def _assign_role(role: str, backend: Backend, order: Order, tell: ProgressCallba
 
 
 def _remove_roles(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    backend = WithoutStatus(backend)
     edit(backend, lambda copy: remove_user_acl(copy, order.name))
     tell(f"{order.name} has no access, unless a group ACL grants it.")
     _warn_if_acls_disabled(backend, tell)
@@ -45,8 +41,7 @@ def _remove_roles(backend: Backend, order: Order, tell: ProgressCallback) -> Non
 
 def _switch(value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
     """Set enable-acl, and report the resulting permissions of each user who has an ACL."""
-    backend = WithoutStatus(backend)
-    document = Document.from_bytes(backend.read())
+    document = backend.parsed()
     set_property(backend, "enable-acl", value)
     if value == "false":
         tell("Every user who can log in will have full access, and can run any agent as root on every node.")
@@ -60,11 +55,11 @@ def _switch(value: str, backend: Backend, order: Order, tell: ProgressCallback) 
 
 
 def _role_now(backend: Backend, user: str) -> str:
-    return role_of(Document.from_bytes(backend.read()), Subject(user))
+    return role_of(backend.parsed(), Subject(user))
 
 
 def _warn_if_acls_disabled(backend: Backend, tell: ProgressCallback) -> None:
-    if not cluster_options(Document.from_bytes(backend.read())).enable_acl:
+    if not cluster_options(backend.parsed()).enable_acl:
         tell(_OFF)
 
 

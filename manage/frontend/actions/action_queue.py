@@ -36,7 +36,7 @@ from manage.frontend.actions.job_records import FAILED as FAILED
 from manage.frontend.actions.job_records import WORKING as WORKING
 from manage.frontend.actions.job_records import Job as Job
 from manage.frontend.actions.job_records import Jobs
-from manage.frontend.actions.preview import Preview, preview, unsimulated_preview
+from manage.frontend.actions.preview import Preview, approval_of, configuration_version, preview, unsimulated_preview
 from manage.frontend.cluster_snapshot import Snapshot
 
 AT_ONCE_MAX = 16
@@ -50,7 +50,8 @@ class Shown(Struct, frozen=True):
     confirm the action.
 
     If the user has confirmed once and must confirm again, `why` gives the reason. "more" means that the action would
-    now interrupt more resources. "late" means that the previous token expired. "slow" means that the new preview is not
+    now interrupt more resources. "changed" means that its diff or its errors are now different.
+    "late" means that the previous token expired. "slow" means that the new preview is not
     ready.
     """
 
@@ -70,7 +71,7 @@ class DryRunResult(Struct, frozen=True):
 
 
 class ConfirmedAction(Struct, frozen=True):
-    """A confirmed action that may start, because it interrupts only the resources shown in its preview."""
+    """A confirmed action that may start, because it does only what its preview has shown."""
 
     agreement: Confirmation
     preview: Preview
@@ -153,13 +154,16 @@ class ActionQueue:
         if not is_live:
             note = f"The change will be written to {snapshot.reading.name}. No running cluster is affected."
             found = replace(found, notes=(*found.notes, note))
-        shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(snapshot)))
+        approval = approval_of(found, configuration_version(snapshot.reading.document.root))
+        if kind.ends_itself:
+            approval = replace(approval, changes=0)  # The temporary constraint contains the time.
+        shown = Shown(found, self._signer.sign(user, found, approval, int(time.time()), version_of(snapshot)))
         return DryRunResult(shown, tuple(writes) if is_live else ())
 
     def skip_preview(self, order: Order, user: str) -> Shown:
         """Return a confirmation token without simulating the action. Raise Failure if the request is invalid."""
         found = unsimulated_preview(order, self.kind(order, user))
-        return Shown(found, self._signer.sign(user, found, int(time.time())))
+        return Shown(found, self._signer.sign(user, found, None, int(time.time())))
 
     def verify_token(self, expect: str, user: str) -> Confirmation:
         """Verify and decode the confirmation token `expect`. Raise Failure if it was not issued to this user."""
@@ -182,23 +186,21 @@ class ActionQueue:
         A new preview is needed if the confirmation has expired. It is also needed if the CIB, now at `version`, has
         changed since the first preview, unless the user chose to skip previewing.
         """
-        if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
+        if agreement.until < time.time() or not (agreement.approval is None or version == agreement.version != UNKNOWN):
             return None
         found = unsimulated_preview(agreement.order, self.kind(agreement.order, agreement.user))
-        found = replace(found, interrupts=agreement.interrupts, promised=agreement.promised)
-        return ConfirmedAction(
-            agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial)
-        )
+        return ConfirmedAction(agreement, replace(found, promised=agreement.promised, is_partial=agreement.is_partial))
 
     def compare_with_preview(self, agreement: Confirmation, shown: Shown) -> ConfirmedAction | Shown:
         """Check what the user confirmed against a fresh preview of the same action.
 
         Return the confirmed action, or the preview if the user must confirm again.
         """
-        late = agreement.until < time.time()
-        more = [each for each in shown.preview.interrupts if each not in agreement.interrupts]
-        if more or late:
-            return replace(shown, why="more" if more else "late")
+        approved = agreement.approval
+        current = self.verify_token(shown.expect, agreement.user).approval
+        objection = approved.objection_to(current) if approved and current else ""
+        if objection or agreement.until < time.time():
+            return replace(shown, why=objection or "late")
         return ConfirmedAction(agreement, shown.preview)
 
     def begin(self, agreed: ConfirmedAction, backend: Backend, asker: Requester | None = None) -> Job:
@@ -212,6 +214,8 @@ class ActionQueue:
         job = Job(agreement.number, agreement.user, shown.order, shown.title, shown.command, int(time.time()))
         job.promised, job.sees_a_part = shown.promised, shown.is_partial
         kind = self.kind(job.order, job.user)
+        if kind.approved_work is not None:
+            kind = replace(kind, work=kind.approved_work(agreement.approval), rehearsal=kind.rehearsal or kind.work)
         self._jobs.add(job)
         begun_job = replace(job)
         self._threads.submit(self._carry_out, backend, job, kind, asker or Requester(job.user))

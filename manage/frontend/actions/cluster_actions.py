@@ -10,14 +10,13 @@ from manage.actions.fence_device_checks import check_all_devices
 from manage.actions.tickets import change_ticket
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.frontend.actions.cib_without_status import WithoutStatus
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.tickets import SWITCHES, tickets
 
 
 def _property(name: str, value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    set_property(WithoutStatus(backend), name, value)
+    set_property(backend, name, value)
 
 
 def _test_fencing(backend: Backend, order: Order, tell: ProgressCallback) -> None:
@@ -90,6 +89,7 @@ KINDS = {
         "crm site ticket grant",
         partial(_ticket, "grant"),
         ("--force",),
+        changes_status=True,
         back="ticket.revoke",
         damage="This cluster cannot check whether another site holds {}. If one does, both sites will run the "
         "dependent resources (split brain), which can corrupt data.",
@@ -100,6 +100,7 @@ KINDS = {
         "crm site ticket revoke",
         partial(_ticket, "revoke"),
         ("--force",),
+        changes_status=True,
         back="ticket.grant",
     ),
     "ticket.standby": ActionDefinition(
@@ -107,6 +108,7 @@ KINDS = {
         "Put the ticket {} in standby",
         "crm site ticket standby",
         partial(_ticket, "standby"),
+        changes_status=True,
         back="ticket.activate",
     ),
     "ticket.activate": ActionDefinition(
@@ -114,6 +116,7 @@ KINDS = {
         "Activate the ticket {}",
         "crm site ticket activate",
         partial(_ticket, "activate"),
+        changes_status=True,
         back="ticket.standby",
     ),
 }

@@ -9,6 +9,7 @@ import secrets
 
 import msgspec
 
+from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.preview import Preview
 
@@ -17,7 +18,7 @@ Version = tuple[int, int, int]
 
 
 class Confirmation(msgspec.Struct, frozen=True):
-    """The content of a confirmation token: the user, the action and the interruptions shown in its preview.
+    """The content of a confirmation token: the user, the action and what its preview has shown.
 
     `until` is the expiry time in seconds since the epoch. `number` is a nonce that prevents the action from running
     twice.
@@ -25,15 +26,14 @@ class Confirmation(msgspec.Struct, frozen=True):
 
     user: str
     order: Order
-    interrupts: tuple[str, ...]
+    approval: Approval | None
+    """None if the user chose to skip the preview."""
     until: int
     number: str
     version: Version = (0, 0, 0)
     """The CIB version on which the preview was based, or zeros if unknown."""
     confirm: str = ""
     """The text that the user must type to confirm. Empty if none is required."""
-    is_unseen: bool = False
-    """Whether the user chose to skip the preview."""
     promised: tuple[str, ...] = ()
     is_partial: bool = False
     """Whether an ACL limited the preview to part of the cluster."""
@@ -45,13 +45,12 @@ class Signer:
     def __init__(self) -> None:
         self._key = secrets.token_bytes(32)
 
-    def sign(self, user: str, shown: Preview, now: int, version: Version = (0, 0, 0)) -> str:
+    def sign(self, user: str, shown: Preview, approval: Approval | None, now: int, version: Version = (0, 0, 0)) -> str:
         """Return the token that the browser sends back to confirm a previewed action."""
         number = secrets.token_urlsafe(9)
         agreement = Confirmation(
-            user, shown.order, shown.interrupts, now + VALID_S, number, version, shown.confirm, shown.is_unseen,
-            shown.promised, shown.is_partial,
-        )  # fmt: skip
+            user, shown.order, approval, now + VALID_S, number, version, shown.confirm, shown.promised, shown.is_partial
+        )
         content = msgspec.json.encode(agreement)
         return base64.urlsafe_b64encode(hmac.digest(self._key, content, "sha256") + content).decode()
 

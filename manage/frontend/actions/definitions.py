@@ -6,7 +6,10 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
+from manage.change.operation import AcceptingRemovals
 from manage.cib_backend import Backend
+from manage.configuration.agents_check import AgentSource
+from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.dry_run import MemoryBackend
 
 
@@ -34,6 +37,16 @@ Rehearsal = Callable[[MemoryBackend, Order, ProgressCallback], None]
 """A function that simulates an action on a copy of the CIB."""
 
 
+class ProgressDialogue(AcceptingRemovals):
+    """The dialogue of a change that the user has confirmed. It reports the stops of removed resources."""
+
+    def __init__(self, tell: ProgressCallback) -> None:
+        self._tell = tell
+
+    def show_progress(self, text: str) -> None:
+        self._tell(text)
+
+
 class ActionDefinition(Struct, frozen=True):
     """The definition of an action: its labels, shell command, implementation and safety requirements."""
 
@@ -57,6 +70,14 @@ class ActionDefinition(Struct, frozen=True):
     """The function that simulates the action, if `work` cannot run on a copy of the CIB."""
     leads_nowhere: bool = False
     """Whether the action never starts, stops or moves resources, so that its preview needs no scheduler run."""
+    changes_status: bool = False
+    """Whether the action may change the status section, as a cleanup or fencing does."""
+    agents: AgentSource | None = None
+    """The source of agent metadata, if the action's change gets the checks of `crm configure commit`."""
+    errors: tuple[str, ...] = ()
+    """The errors for which the cluster has rejected an earlier attempt. Some checks need a cluster connection."""
+    approved_work: Callable[[Approval | None], Work] | None = None
+    """Returns the function that replaces `work` in the job. The approval is None if the user skipped the preview."""
     damage: str = ""
     """The warning for a dangerous action, with {} in place of the target.
 

@@ -13,7 +13,6 @@ from manage.actions.nodes import change_attribute, end_standby, node_element, se
 from manage.actions.wait_idle import wait_until_idle
 from manage.cib_backend import Backend, BackendError
 from manage.common.error_conversion import client_errors_as
-from manage.frontend.actions.cib_without_status import WithoutStatus
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.simulation.editable_status import StatusCopy
@@ -22,13 +21,12 @@ from manage.status.queries import node_is_online
 
 
 def _standby(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    backend = WithoutStatus(backend)
     node_element(read_copy(backend), order.name)
     change_attribute(backend, order.name, "standby", "on", "forever")
 
 
 def _maintenance(backend: Backend, order: Order, tell: ProgressCallback, *, enabled: bool) -> None:
-    set_maintenance(WithoutStatus(backend), order.name, enabled=enabled)
+    set_maintenance(backend, order.name, enabled=enabled)
 
 
 def _online(backend: Backend, order: Order, tell: ProgressCallback) -> None:
@@ -104,7 +102,9 @@ FENCING_ACTIONS = ("node.fence", "node.confirm-off", "node.switch-on")
 """The actions that need write access to the whole status of their node."""
 KINDS = {
     "node.standby": ActionDefinition("Standby", "Put {} in standby", "crm node standby", _standby),
-    "node.online": ActionDefinition("End standby", "Take {} out of standby", "crm node online", _online),
+    "node.online": ActionDefinition(
+        "End standby", "Take {} out of standby", "crm node online", _online, changes_status=True
+    ),
     "node.maintenance": ActionDefinition(
         "Maintenance", "Put {} in maintenance mode", "crm node maintenance", partial(_maintenance, enabled=True)
     ),
@@ -121,6 +121,7 @@ KINDS = {
         _fence,
         is_live=True,
         rehearsal=_rehearse_fence,
+        changes_status=True,
         damage="{} will be powered off or reset immediately. Its resources will not be stopped first.",
     ),
     "node.confirm-off": ActionDefinition(
@@ -130,6 +131,7 @@ KINDS = {
         _confirm_off,
         is_live=True,
         rehearsal=_rehearse_off,
+        changes_status=True,
         damage="The cluster cannot verify this confirmation. If {} is still running, two nodes can write to "
         "the same disks and corrupt data. An unreachable node may still be running. Check the machine "
         "or disconnect its power before you confirm.",

@@ -1,22 +1,27 @@
-"""Predicts the effects of an action by applying it to a copy of the CIB and running the scheduler."""
+"""Applies an action to a copy of the CIB, and presents the review of the resulting change."""
 
 from __future__ import annotations
-
-from collections.abc import Iterator
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.configuration import cluster_options, fencing_devices
+from cib.configuration import cluster_options
 from cib.document import Document
+from cib.tree.xml import Element, clone
 from cib.values.attribute_names import base_name
 from ipc import exit_codes
+from ipc.access.secret_masking import PATTERNS
 from ipc.tool_error import Failure
-from manage.configuration.commit import touched_names
-from manage.configuration.running_resource_removal import not_configured, predict_removal
-from manage.configuration.sections import primitives
-from manage.configuration.show import text_of
+from manage.change.operation import ChangeRejected
+from manage.change.review import Review
+from manage.common.error_conversion import cib_errors_as
+from manage.configuration.agents_check import AgentSource
+from manage.configuration.precommit_checks import CheckPolicy
+from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
+from manage.effects.prediction import PredictedEffects
+from manage.effects.preview_lines import preview_lines
+from manage.frontend.actions.approval import Approval, checksum, checksums
 from manage.frontend.actions.catalogue import command_of, danger_warning, title_of
 from manage.frontend.actions.definitions import ActionDefinition, Order, simulate_action
 from manage.frontend.actions.dry_run import MemoryBackend
@@ -24,13 +29,12 @@ from manage.frontend.actions.memory_check import require_memory
 from manage.frontend.actions.move_destinations import MOVES
 from manage.frontend.actions.node_actions import FENCING_ACTIONS
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.simulation.editable_status import StatusCopy
-from manage.simulation.transition_steps import PlannedStep
 from manage.simulation.unfenceable_nodes import out_of_reach
 from manage.status.failover_readiness import start_risks
-from manage.text_diff import differences
+from manage.text_diff import exact_differences
 from pengine.gc_pause import paused_gc
 
+_UNPREDICTABLE = "The effect on the services cannot be predicted, because the configuration is invalid."
 NAMELESS = "cluster"
 """The confirmation text for a cluster that has no name."""
 
@@ -60,6 +64,12 @@ class Preview(Struct, frozen=True):
     """Whether an ACL hides part of the cluster. Effects on that part are not listed."""
     promised: tuple[str, ...] = ()
     """The resources that must be running afterwards for the job to succeed."""
+    stays_down: dict[str, str] = {}
+    """A sentence with the reason for each resource that will not run afterwards, although the user did not stop it."""
+    errors: tuple[str, ...] = ()
+    """The validation errors that a confirmation overrides."""
+    plan: tuple[str, ...] = ()
+    """All effects, in the words and order of `crm --dry-run`."""
 
 
 def unsimulated_preview(order: Order, kind: ActionDefinition, cluster: str = "") -> Preview:
@@ -79,7 +89,7 @@ def name_of_cluster(snapshot: Snapshot) -> str:
 def preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
     require_memory(snapshot.reading.size, command_of(order, kind))
-    with paused_gc():
+    with cib_errors_as(Failure), paused_gc():
         return _preview(snapshot, order, kind)
 
 
@@ -103,69 +113,75 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
         notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in snapshot.findings if each.node == order.name]
     if kind.leads_nowhere:
         return replace(known, notes=tuple(notes))
-    again = _restart_steps(snapshot, trial) if kind.ends_itself else []
-    if kind.ends_itself and not again:
-        notes.append("The stopped resources will then be started again.")
     if order.action in MOVES and reading.live is not None:
-        notes = ["The location constraint will be removed after the move, unless it is needed to prevent failback."]
+        notes.append("The location constraint will be removed after the move, unless it is needed to prevent failback.")
     if order.action == "node.fence" and order.name == reading.name:
         notes.append(f"This console runs on {order.name}. Check the result in the console of another node.")
-    after = Snapshot(replace(reading, document=trial.parsed(), state=None), snapshot.assessment)
-    # Stopping or moving a fence device's resource does not interrupt a service.
-    devices = {device.id for device in fencing_devices(reading.document)}
-    before, later = frozenset(snapshot.supposed_steps), frozenset(after.supposed_steps)
-    new = [step for step in after.supposed_steps if step not in before]
-    interrupting = {step for step in new if step.interrupts and step.subject not in devices}
-    moves = (step for step in interrupting if step.destination != step.origin)
-    starts = [(base_name(step.subject), step.destination) for step in moves if step.destination]
-    if starts:
+    after = trial.parsed().root
+    review = review_of(snapshot, after, kind.agents)
+    if not review.can_be_forced:
+        raise ChangeRejected(review, "errors")
+    effects = _effects(snapshot, kind, review, after)
+    moves = [step for step in effects.interruptions if step.destination != step.origin] if effects else []
+    if starts := [(base_name(step.subject), step.destination) for step in moves if step.destination]:
         notes += [f"Warning: {text}." for text, _ in start_risks(snapshot.failover.values(), starts)]
-    changed = {step.subject for step in new}
-    gone = [step for step in snapshot.supposed_steps if step not in later and step.subject not in changed]
-    if names := [] if known.damage or reading.live is None else _removed_while_running(snapshot, after):
-        fate = predict_removal(names, trial.parsed(), after.summary).of_all if after.is_whole else not_configured(names)
-        known = replace(known, damage=fate, confirm=names[0])
+    if reading.live is not None and review.unconfirmed_removals and not known.damage:
+        known = replace(known, damage=review.removal_summary, confirm=min(review.unconfirmed_removals))
+    return with_review(replace(known, notes=tuple(notes), errors=kind.errors), review, effects)
+
+
+def review_of(snapshot: Snapshot, changed: Element, agents: AgentSource | None) -> Review:
+    """Return the review of the change from a snapshot to the configuration of the CIB `changed`.
+
+    With `agents`, the review has the checks of `crm configure commit`.
+    """
+    document = snapshot.reading.document
+    change = WorkingCopy(document.root, with_status=False)
+    change.replace_configuration(clone(configuration_in(changed)))
+    checks = CheckPolicy() if snapshot.reading.live is None else CheckPolicy(monitors=True, agent_source=agents)
+    return Review(change, MemoryBackend(document), None if agents is None else checks, snapshot.plan)
+
+
+def _effects(snapshot: Snapshot, kind: ActionDefinition, review: Review, after: Element) -> PredictedEffects | None:
+    """Return the prediction for an action that produces the CIB `after`."""
+    if kind.ends_itself:
+        return PredictedEffects(snapshot.plan, after, snapshot.plan.cib)
+    if kind.changes_status:
+        return PredictedEffects(snapshot.plan, after, with_status=True)
+    return review.effects
+
+
+def with_review(known: Preview, review: Review, effects: PredictedEffects | None) -> Preview:
+    """Return a preview with the diff and errors of a change, and with its predicted effects. Raises CibError."""
+    diff = exact_differences(review.change.base, review.change.cib, ("now", "then"), PATTERNS)
+    known = replace(
+        known,
+        changes=tuple(line for line in diff[2:] if line.startswith(("+", "-"))),
+        errors=tuple(dict.fromkeys((*(each.sentence() for each in review.errors), *known.errors))),
+    )
+    if effects is None:
+        return replace(known, is_unseen=True, notes=(*known.notes, _UNPREDICTABLE))
+    lines = preview_lines(effects)
+    down = (line.text for line in lines if line.kind == "down")
+    last_steps = {step.subject: step for step in effects.steps}.values()
     return replace(
         known,
-        interrupts=tuple(step.impact for step in new if step in interrupting),
-        will=(*(step.text for step in new if step not in interrupting), *(step.text for step in again)),
-        promised=tuple(dict.fromkeys(step.subject.partition(":")[0] for step in (*new, *again) if step.brings_up)),
-        no_longer=tuple(step.text for step in gone if not step.blocked),
-        notes=tuple(notes),
-        changes=tuple(_changes(snapshot.copy, after.copy)),
+        stays_down={each.resource: text for each, text in zip(effects.stays_down, down, strict=True)},
+        interrupts=tuple(step.impact for step in effects.interruptions),
+        will=tuple(line.step.text for line in lines if line.step and line.kind == "step"),
+        no_longer=tuple(step.text for step in effects.cancelled),
+        promised=tuple(dict.fromkeys(base_name(step.subject) for step in last_steps if step.brings_up)),
+        plan=tuple(line.text for line in lines),
     )
 
 
-def _restart_steps(snapshot: Snapshot, stopping: MemoryBackend) -> list[PlannedStep]:
-    """Return the actions that would start the resources again after a restart has stopped them.
-
-    The scheduler may start them on different nodes.
-    """
-    if not snapshot.is_whole:
-        return []
-    stopped = StatusCopy(stopping.name, stopping.read())
-    stopped.run_transition()
-    document = Document.from_bytes(stopped.combined_with(snapshot.copy.base))
-    return Snapshot(replace(snapshot.reading, document=document, state=None), snapshot.assessment).supposed_steps
+def approval_of(shown: Preview, configuration: tuple[int, int]) -> Approval:
+    """Return what a user approves by confirming a preview that was based on the given configuration version."""
+    harms = checksums(filter(None, (*shown.interrupts, *shown.stays_down, shown.confirm)))
+    return Approval(harms, checksums(shown.errors), checksum("\n".join(shown.changes)), configuration)
 
 
-def _removed_while_running(now: Snapshot, then: Snapshot) -> list[str]:
-    """Return the running resources that the action removes from the configuration."""
-    left = frozenset(primitives(then.copy.root))
-    gone = {name for name in primitives(now.copy.root) if name not in left}
-    running = (
-        {each.id for view in now.brief_status.resources for each in view.primitives() if each.nodes} if gone else set()
-    )
-    return sorted(gone & running)
-
-
-def _changes(now: WorkingCopy, then: WorkingCopy) -> Iterator[str]:
-    """Yield a diff of the configuration objects that an action changes.
-
-    Other objects are left out, because a diff of a whole large configuration would take seconds.
-    """
-    names = touched_names(WorkingCopy.between(now.cib, then.cib))
-    old, new = (text_of(copy, [each for name in names for each in copy.find_all(name)]) for copy in (now, then))
-    for line in differences(old, new, ("now", "then"), 0):
-        if not line.startswith(("---", "+++", "@@")):
-            yield line
+def configuration_version(cib: Element) -> tuple[int, int]:
+    """Return the `admin_epoch` and `epoch` of a CIB."""
+    admin_epoch, epoch, _ = Document(cib).version
+    return admin_epoch, epoch

@@ -8,16 +8,16 @@ from manage.actions.cleanup_targets import check_resource
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.failure_cleanup import clean_up_failures
 from manage.actions.move_and_ban import Constrained, ban_from_node, move
-from manage.actions.move_constraints import clear_leftovers
+from manage.actions.move_constraints import clear_leftovers, move_constraints_of, node_of
 from manage.actions.resource_move import check_move, move_and_wait
 from manage.actions.resource_parameters import find_resource, set_meta_of
 from manage.actions.resource_roles import find_unmanaged, set_promotion
 from manage.actions.restart_with_ban import restart_with_expiring_ban
-from manage.cib_backend import Backend, BackendError
+from manage.change.operation import make_change
+from manage.cib_backend import Backend, BackendError, read_cib
 from manage.common.error_conversion import client_errors_as
 from manage.configuration.working_copy import WorkingCopy
-from manage.frontend.actions.cib_without_status import WithoutStatus
-from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
+from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback, ProgressDialogue
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.status.reader import read_status
 
@@ -26,14 +26,14 @@ def _meta(attribute: str, value: str, backend: Backend, order: Order, tell: Prog
     def change(copy: WorkingCopy) -> list[str]:
         return [sentence for name in order.names for sentence in set_meta_of(copy, name, attribute, value)]
 
-    for sentence in edit(WithoutStatus(backend), change):
+    for sentence in edit(backend, change, with_status=False):
         tell(sentence)
     for left in find_unmanaged(backend, order.names) if attribute == "target-role" else ():
         tell(f"The cluster will not start or stop {left.resource}: {left.text}")
 
 
 def _promotion(backend: Backend, order: Order, tell: ProgressCallback, *, promoted: bool) -> None:
-    for sentence in edit(WithoutStatus(backend), lambda copy: set_promotion(copy, order.name, promoted=promoted)):
+    for sentence in edit(backend, lambda copy: set_promotion(copy, order.name, promoted=promoted), with_status=False):
         tell(sentence)
 
 
@@ -42,26 +42,45 @@ def _restart(backend: Backend, order: Order, tell: ProgressCallback) -> None:
 
 
 def _move(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    def change(copy: WorkingCopy) -> Constrained:
-        moved = move(copy, order.name, order.node)
-        check_move(copy, moved)
-        return moved
-
     if backend.live:
         tell(move_and_wait(backend, order.name, order.node, lambda told: tell(told.text)).text)
     else:
-        tell(edit(backend, change).text)
+        tell(edit(backend, partial(_checked_move, order)).text)
+
+
+def _checked_move(order: Order, copy: WorkingCopy) -> Constrained:
+    moved = move(copy, order.name, order.node)
+    check_move(copy, moved)
+    return moved
+
+
+def _rehearse_move(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
+    before = WorkingCopy(read_cib(trial), with_status=False)
+    moved = edit(trial, partial(_checked_move, order))
+    after = WorkingCopy(read_cib(trial), with_status=False)
+    if moved.whole:
+        tell(f"{moved.whole}.")
+    for each in move_constraints_of(before, moved.resource):
+        if each.get("score") == "-INFINITY" and after.find(each.get("id", "")) is None:
+            tell(f"The move lifts the ban of {moved.resource} from {node_of(each)} ({each.get('id')}).")
 
 
 def _ban(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     tell(edit(backend, lambda copy: ban_from_node(copy, order.name, order.node)).text)
 
 
+def _rehearse_ban(trial: MemoryBackend, order: Order, tell: ProgressCallback) -> None:
+    banned = edit(trial, lambda copy: ban_from_node(copy, order.name, order.node))
+    if banned.whole:
+        tell(f"{banned.whole}.")
+    tell(f"{banned.resource} will not run on {banned.goal.node} until you clear its constraints.")
+
+
 def _clear(backend: Backend, order: Order, tell: ProgressCallback) -> None:
     def change(copy: WorkingCopy) -> list[str]:
         return clear_leftovers(copy, find_resource(copy, order.name).get("id", ""))
 
-    removed = edit(WithoutStatus(backend), change)
+    removed = edit(backend, change, with_status=False)
     tell(f"{', '.join(removed)} removed" if removed else f"{order.name} has no move or ban constraints")
 
 
@@ -83,12 +102,11 @@ def _rehearse_refresh(trial: MemoryBackend, order: Order, tell: ProgressCallback
 
 
 def _delete(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    def change(copy: WorkingCopy) -> list[str]:
-        find_resource(copy, order.name)
-        copy.delete([order.name], force=True)
-        return copy.notices
-
-    for sentence in edit(WithoutStatus(backend), change):
+    copy = WorkingCopy(read_cib(backend), with_status=False)
+    find_resource(copy, order.name)
+    copy.delete([order.name], force=True)
+    make_change(backend, copy, dialogue=ProgressDialogue(tell))
+    for sentence in copy.notices:
         tell(sentence)
 
 
@@ -102,21 +120,27 @@ KINDS = {
     "resource.restart": ActionDefinition(
         "Restart", "Restart {}", "crm resource restart", _restart, takes_many=True, ends_itself=True
     ),
-    "resource.move": ActionDefinition("Move", "Move {}", "crm resource move", _move, takes_node=True),
+    "resource.move": ActionDefinition(
+        "Move", "Move {}", "crm resource move", _move, takes_node=True, rehearsal=_rehearse_move
+    ),
     "resource.switchover": ActionDefinition(
-        "Switch over", "Switch over {}", "crm resource move", _move, takes_node=True
+        "Switch over", "Switch over {}", "crm resource move", _move, takes_node=True, rehearsal=_rehearse_move
     ),
     "resource.clear": ActionDefinition(
         "Clear constraints", "Clear the move and ban constraints of {}", "crm resource clear", _clear
     ),
-    "resource.cleanup": ActionDefinition("Clean up", "Clean up {}", "crm resource cleanup", _cleanup, takes_node=True),
+    "resource.cleanup": ActionDefinition(
+        "Clean up", "Clean up {}", "crm resource cleanup", _cleanup, takes_node=True, changes_status=True
+    ),
     "resource.promote": ActionDefinition(
         "Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)
     ),
     "resource.demote": ActionDefinition(
         "Demote all", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)
     ),
-    "resource.ban": ActionDefinition("Ban", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
+    "resource.ban": ActionDefinition(
+        "Ban", "Ban {} from its node", "crm resource ban", _ban, takes_node=True, rehearsal=_rehearse_ban
+    ),
     "resource.refresh": ActionDefinition(
         "Refresh",
         "Refresh {}",

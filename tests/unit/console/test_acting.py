@@ -48,7 +48,8 @@ def test_stop_and_undo(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL)
     person.opens("/resources/web")
     told = person.opens(person.link("Stop"))
-    assert told.startswith("Stop web? This will interrupt running resources web is stopped on n1 job is stopped on n2")
+    assert told.startswith("Stop web? These resources will stay down job will stay down: it depends on web")
+    assert "This will interrupt running resources web is stopped on n1 job is stopped on n2" in told
     assert "Command line crm resource stop web" in told
     assert person.path.read_text() == WELL
     assert person.agrees().startswith("Done: Stop web")

@@ -66,7 +66,7 @@ def test_patching_goes_through_standby_and_back(tmp_path: Path) -> None:
         assert "No resources are running on n1. You can patch it now." in told
         assert "web ocf:heartbeat:Dummy running n2" in await person.opens("/resources")
         told = await person.opens("/patching/n1")  # found again
-        assert "After patching No resources will move." in told
+        assert "After patching No running resources will be interrupted." in told
         there = here.controller.document
         away = 'in_ccm="false" crmd="offline" join="down" expected="down"'
         here.controller.change(there.replace('in_ccm="true" crmd="online" join="member" expected="member"', away, 1))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import contextmanager
 
 import pytest
 
@@ -53,6 +54,14 @@ class User:
         self.window.wait_for(expected)
         self.window.wait_until(READY)
 
+    @contextmanager
+    def awaiting_update(self) -> Iterator[None]:
+        """After the enclosed block, wait until the page has been updated."""
+        state = "document.documentElement.dataset.state"
+        before = self.window.tell(state)
+        yield
+        self.window.wait_until(f"{state} !== {json.dumps(before)}")
+
     def applies(self) -> None:
         self.window.wait_for("Save for later")
         self.presses("Apply", "Done: Apply")
@@ -97,11 +106,11 @@ def configuration(console: Served) -> str:
 def test_unrelated_changes_before_and_after_the_preview(console: Served, users: tuple[User, User], editor: str) -> None:
     root, alice = users
     root.edits_priority(editor)
-    alice.commits("location home web 5: n1\nprimitive web Dummy meta priority=1 resource-stickiness=9")
-    root.window.wait_for("alice")  # The live update has arrived.
+    with root.awaiting_update():
+        alice.commits("location home web 5: n1\nprimitive web Dummy meta priority=1 resource-stickiness=9")
     root.presses("Preview", "Draft: web")
-    alice.commits("location away job 5: n2")
-    root.window.wait_for("away")
+    with root.awaiting_update():
+        alice.commits("location away job 5: n2")
     root.applies()
     text = configuration(console)
     assert all(each in text for each in ("location home", "location away", "priority=7 resource-stickiness=9")), text

@@ -1,15 +1,12 @@
 """A value that a built-in agent rejects is reported before anything stops, and its correction is predicted."""
 
 from contextlib import suppress
-from types import SimpleNamespace
 
 import pytest
 
 from cib.tree.xml import parse_xml
-from console.drafts.validation import problems_of
 from crmsh.tools import crm_resource
 from manage.agents.metadata import built_in_agent
-from manage.cib_backend import read_cib
 from manage.configuration.values_check import INVALID_VALUE, check_values
 from manage.configuration.working_copy import WorkingCopy
 from manage.simulation.cluster_plan import ClusterPlan
@@ -107,17 +104,6 @@ def test_only_a_certain_failure_is_an_error(parameters, severities, capsys):
 
 def test_values_of_a_template_are_checked():
     assert found(f"rsc_template t ocf:pacekeeper:IPaddr2 ip={BAD}", "primitive new @t") == ["error"]
-
-
-@pytest.mark.parametrize(("is_member", "severity"), [(True, "error"), (False, "warning")])
-def test_console_applies_the_rule_of_scripts(monkeypatch, is_member, severity):
-    monkeypatch.setattr("console.drafts.validation.known_locally", dict)
-    copy = WorkingCopy(read_cib(backend_of(cluster_with(*SITE))))
-    copy.enter(f"primitive new ocf:pacekeeper:IPaddr2 ip={BAD}")
-    if is_member:
-        copy.modify_group("site", "add", "new", "before", "app")
-    problems = problems_of(SimpleNamespace(copy=copy, names=["new"]), None, live=True)
-    assert [(each.object, each.severity) for each in problems if BAD in each.text] == [("new", severity)]
 
 
 @pytest.mark.parametrize("agent", AGENTS)

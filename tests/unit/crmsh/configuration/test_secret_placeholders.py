@@ -11,12 +11,13 @@ import pytest
 from cib.access.masking import without_secrets
 from cib.tree.xml import parse_xml, to_text
 from console.drafts.agent_metadata import KnownAgents
-from console.drafts.draft import DraftedConfiguration
+from console.drafts.problems import problems_of
 from console.drafts.text_editing import replace_from_text, whole_text
-from console.drafts.validation import problems_of
+from manage.change.review import Review
 from manage.cib_backend import FileBackend
 from manage.configuration.load_files import parse_text
 from manage.configuration.load_objects import load_objects
+from manage.configuration.precommit_checks import CheckPolicy
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -253,7 +254,7 @@ def test_a_console_draft_that_loses_a_stored_secret_has_an_error(cib):
     renamed_export(cib)
     copy = WorkingCopy.from_bytes(cib.read_bytes())
     copy.rename("app", "shop")
-    found = problems_of(DraftedConfiguration(1, copy, (), ("app", "shop")), KnownAgents(), live=True)
+    found = problems_of(Review(copy, FileBackend(str(cib)), CheckPolicy(agent_source=KnownAgents())))
     assert [(each.object, each.severity) for each in found if each.code == "secret.not-stored"] == [("shop", "error")]
 
 

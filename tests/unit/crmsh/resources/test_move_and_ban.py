@@ -65,8 +65,9 @@ def test_move_to_an_ineligible_node_is_rejected_with_a_reason(cluster: Cluster) 
     before = cluster.read()
     with pytest.raises(ActionError, match="'vip' was not moved: it would not run on beta: vip is not on beta because"):
         edit(cluster, lambda copy: change(copy, "beta"))
-    with pytest.raises(ActionError, match="'vip' was not moved: it would not run anywhere else: vip will stop on"):
+    with pytest.raises(ActionError, match="it would not run anywhere else: vip is not on beta") as raised:
         edit(cluster, lambda copy: change(copy, ""))
+    assert "cli-ban" not in f"{raised.value.text} {raised.value.details}"
     assert cluster.read() == before
 
 

@@ -1,4 +1,4 @@
-"""Validates a draft and assigns each problem to an object."""
+"""Assigns each problem of a draft to an object."""
 
 from __future__ import annotations
 
@@ -6,15 +6,10 @@ from msgspec import Struct
 
 from cib.tree.xml import children, descendants
 from cib.values.validation_reports import Report
-from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import DraftedConfiguration
 from console.drafts.forms import agent_of, parse_element
-from manage.configuration.node_addresses import known_locally
-from manage.configuration.precommit_checks import problems
-from manage.configuration.resources_check import check_for_cluster, check_for_file, missing_monitors
-from manage.configuration.secrets_check import check_masks, check_stored_secrets
+from manage.change.review import Review
 from manage.configuration.sections import RESOURCES, object_id
-from manage.configuration.values_check import tolerate_harmless
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import AgentSpec
 
@@ -35,15 +30,10 @@ def agents_in(view: DraftedConfiguration) -> list[AgentSpec]:
     return list(dict.fromkeys(agent for agent in found if agent is not None))
 
 
-def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) -> list[DraftProblem]:
-    """Return the problems that a draft introduces, errors first. With `live`, a missing agent is an error."""
-    reports: list[Report] = []
-    if view.names:
-        reports = check_for_cluster(view.copy, agents, known_locally) if live else check_for_file(view.copy)
-        reports = tolerate_harmless(view.copy, reports)
-        reports += missing_monitors(view.copy, whole=False) + check_stored_secrets(view.copy) if live else []
-    found = [*check_masks(view.copy), *problems(view.copy, True, reports)]
-    owners = _owners(view.copy) if found else {}
+def problems_of(review: Review) -> list[DraftProblem]:
+    """Return the problems of a change with their objects, errors first."""
+    found = review.problems
+    owners = _owners(review.change) if found else {}
     told = (DraftProblem(owners.get(each.id, ""), each.severity, _sentence(each, owners), each.code) for each in found)
     return sorted(dict.fromkeys(told), key=lambda each: each.severity != "error")
 
