@@ -112,7 +112,7 @@ def perform(
         document.undo_to(mark)
         if isinstance(error, SchemaError) and subject is not None:
             error = filter_error(subject, document, requests, error)
-        if len(requests) > 1 and len(results) < len(requests):
+        if sum(each.op != "query" for each in requests) > 1 and len(results) < len(requests):
             which = f"request {len(results) + 1} of {len(requests)} ({requests[len(results)].op})"
             error.details = (f"{which} was rejected, so none of the requests was applied", *error.details)
         raise error
