@@ -50,6 +50,11 @@ def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool
     return tried.results
 
 
+def upgrade_schema(backend: Backend, *, force: bool) -> None:
+    """Have the cluster convert its configuration to the newest schema. Raises BackendError."""
+    backend.apply([Request("upgrade")], force)
+
+
 def _may_remove(request: Request) -> bool:
     return request.op in _REMOVING and (bool(request.xpath) or request.section in _SECTIONS_WITH_RESOURCES)
 

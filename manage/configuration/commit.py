@@ -1,15 +1,11 @@
-"""Commit a working copy as one patch, merged with any concurrent changes."""
+"""Finds the objects that a working copy changes, and applies its changes to a later CIB."""
 
 from __future__ import annotations
 
 from cib.document import Document
-from cib.patches.diff import compare_by_journal
-from cib.patches.patch import Patch
-from cib.requests import Request
-from cib.tree.xml import Element, children, clone, to_canonical, without_status
+from cib.tree.xml import Element, children, clone, to_canonical
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.cib_backend import Backend, read_cib
 from manage.configuration.merge_documents import merged
 from manage.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
 from manage.configuration.working_copy import WorkingCopy
@@ -35,17 +31,6 @@ def rebased(copy: WorkingCopy, current: Element) -> Document:
     if clashes:
         raise Conflict([clash.name for clash in clashes])
     return document
-
-
-def commit(copy: WorkingCopy, backend: Backend, force: bool = False) -> None:
-    """Write the changes as one patch. Raises Conflict, BackendError."""
-    # A schema change modifies the root element, whose version counters change with the status, so reread the CIB.
-    is_known = copy.cib.items() == copy.base.items() and backend.has_configuration_of(copy.base)
-    current = without_status(copy.base if is_known else read_cib(backend))
-    changes = compare_by_journal(current, rebased(copy, current))
-    if changes:
-        # The patch has no version numbers, so it still applies if the status has changed.
-        backend.apply([Request(op="patch", xml=Patch(changes=changes).to_xml())], force=force)
 
 
 def touched_names(copy: WorkingCopy) -> list[str]:

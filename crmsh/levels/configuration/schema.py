@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from cib.requests import Request
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse_cib
 from cib.upgrade.upgrade_steps import Upgrade
 from cib.upgrade.upgrade_steps import upgrade as upgraded
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Value
+from manage.change.raw_requests import upgrade_schema
 
 
 def schema(session: ShellSession, arguments: list[str]) -> None:
@@ -40,7 +40,7 @@ def upgrade(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(
             f"the configuration schema was not upgraded from {claim} to {result.version}: use 'upgrade force'"
         )
-    session.backend.apply([Request("upgrade")], force=bool(arguments) or session.force)
+    upgrade_schema(session.backend, force=bool(arguments) or session.force)
     session.drop_copy()
     session.info(f"the configuration was upgraded from {claim} to {result.version}")
 
