@@ -56,8 +56,8 @@ class RootFiles:
     def open(self, kind: str, name: str) -> int:
         """Open a file that only root can read, and return a read-only descriptor. Raises NoSuchFile.
 
-        If `kind` is "log", "input" or "archive", open the log file, scheduler input or archived CIB called `name`. If
-        `kind` is "console", return the console's systemd journal entries.
+        If `kind` is "log", "input" or "archive", open the log file, scheduler input or archived CIB called `name`. The
+        archive includes the version history. If `kind` is "console", return the console's systemd journal entries.
 
         Two more values of `kind` return a JSON array. "list" returns a `ListedFile` for each file of the kind `name`
         (for example "log"), newest first. "clusters" returns an `OtherCluster` for each other cluster that the console
@@ -104,7 +104,7 @@ class RootFiles:
             case "input":
                 return places.state / INPUTS, _INPUT
             case "archive":
-                return places.cib, ARCHIVE
+                return places.cib, re.compile(rf"{ARCHIVE.pattern}|cib\.history")
             case _:
                 raise NoSuchFile(f"unknown file kind '{kind}': expected log, input, archive, {CONSOLE} or {LIST}")
 
