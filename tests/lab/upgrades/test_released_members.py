@@ -200,3 +200,17 @@ def test_a_released_dc_fences_with_a_registered_device_and_level(mixed: Mixed) -
     mixed.wait_for("the released DC takes over", dc=OLD, online=(OLD,))
     assert fenced(mixed, NEW)
     assert "device=spare" in mixed.lab[OLD].file("/var/log/ha-log").read_text()
+
+
+@pytest.mark.long(seconds=20, watches=("crmd/member/lost_peer.py",))
+def test_a_change_during_the_loss_of_a_released_dc_waits_for_its_fencing_and_lasts(mixed: Mixed) -> None:
+    mixed.start(OLD)
+    mixed.wait_for("the released node runs everything alone", dc=OLD, online=(OLD,))
+    mixed.start(NEW)
+    mixed.wait_for("today's node joins a released DC", dc=OLD)
+    mixed.lab.power_cut(OLD)
+    mixed.run(NEW, "crm_attribute -t crm_config -n said-alone -v yes")
+    assert fenced(mixed, OLD)
+    mixed.start(OLD)
+    mixed.wait_for("the released node joins again", dc=NEW)
+    assert "said-alone" in mixed.run(OLD, "cibadmin -Q")
