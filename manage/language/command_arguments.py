@@ -22,6 +22,8 @@ _WORD = re.compile(
 )
 _ESCAPED_QUOTE = re.compile(r"""\\(['"])""")
 _BARE_QUOTE = re.compile(r"""(?<!\\)['"]""")
+_LEVELS_WITH_DEFAULT_NODE = ("cluster", "node", "query")
+"""Without a node name, the commands of these levels apply to the local node or to all nodes."""
 
 
 def line_of_arguments(arguments: Sequence[str]) -> str:
@@ -29,13 +31,13 @@ def line_of_arguments(arguments: Sequence[str]) -> str:
 
     An argument that contains a space is one literal word. The others may come from a line that was split at spaces, so
     tabs separate words, and quotes around a whole word or value may span several arguments. Unlike in crmsh, any other
-    quote or backslash is literal. An empty argument is omitted, unless it may be the value of an option or `set NAME`.
+    quote or backslash is literal. Most empty arguments are omitted (see `_keeps_empty`).
     """
     words: list[str] = []
     for found in _WORD.finditer("".join(each + _BOUNDARY for each in arguments)):
         if found["quoted"]:
             words.append(found["quoted"].replace(_BOUNDARY, " "))
-        elif (word := found["spaced"] or _unescaped(found["plain"].rstrip("\r\n"))) or _expects_value(words):
+        elif (word := found["spaced"] or _unescaped(found["plain"].rstrip("\r\n"))) or _keeps_empty(words):
             words.append(quote(word))
     return " ".join(words)
 
@@ -45,5 +47,9 @@ def _unescaped(word: str) -> str:
     return word if _BARE_QUOTE.search(word) else _ESCAPED_QUOTE.sub(r"\1", word)
 
 
-def _expects_value(words: list[str]) -> bool:
-    return words[-2:-1] == ["set"] or any(word.startswith("-") for word in words[-1:])
+def _keeps_empty(words: list[str]) -> bool:
+    """Return whether an empty argument after `words` may be a value, or a missing node name that must be an error."""
+    if not words:
+        return False
+    is_value = words[-2:-1] == ["set"] or words[-1].startswith("-")
+    return is_value or any(level.startswith(words[0]) for level in _LEVELS_WITH_DEFAULT_NODE)

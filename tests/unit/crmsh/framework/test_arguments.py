@@ -74,7 +74,9 @@ def test_quoted_options_are_valid(cib):
         ['json={"a":"b\\"c"}', 'url=http://x/?a="b"', 'pair="a","b"'],
         ["text=first\nsecond"],
         ["resource", "param", "db", "set", "fake", ""],
-        ["cluster", "init", "--name", "", "-y"],
+        ["report", "--dest", "", "-Z"],
+        ["cluster", "stop", ""],
+        ["no", "standby", ""],
     ],
 )
 def test_other_quotes_backslashes_and_empty_values_are_literal(arguments):
