@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import PROMOTION_SCORE, base_name
 from crmd.recorded.transition_actions import jobs_max
-from manage.simulation.transition_loop import transitions, with_changes
+from manage.simulation.transition_loop import all_succeed, transitions, with_changes
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.document.cluster_state import ClusterState, NodeStatus, ResourceHistory
 from pengine.document.constraints import LocationDefinition
@@ -25,7 +25,7 @@ from pengine.graph import RSC_OP, Action, Graph, Synapse
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.events import Change, HistoryWritten, NodeDown
-from pengine.simulation.graph_execution import result_entries, simulate
+from pengine.simulation.graph_execution import result_entries
 from pengine.status.cluster import read_cluster
 from pengine.working_set.cluster_model import Cluster
 
@@ -151,7 +151,7 @@ class FailoverSimulation:
                 _record_action(ending, synapse.actions[0], began, ended)
                 clock = max(clock, ended)
             doable = replace(outcome.graph, synapses=tuple(synapse for synapse, _, _ in timed))
-            changes = simulate(outcome.cluster, doable).changes
+            changes = all_succeed(outcome.cluster, doable)
             if dead and not ending.decisions:
                 # Without fencing, the DC relies on the expiry of the remote nodes' leases.
                 changes += (NodeDown("", name) for name in gone if name not in unfenceable)

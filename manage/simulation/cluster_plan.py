@@ -107,7 +107,7 @@ class ClusterPlan:
 
     def _execute(self, outcome: Outcome) -> list[Change]:
         self._decisions.append(_decision_of(outcome))
-        return all_succeed(outcome)
+        return all_succeed(outcome.cluster, outcome.graph)
 
     @property
     def _all_transitions(self) -> list[Transition]:

@@ -7,12 +7,15 @@ from collections.abc import Callable, Iterator, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.values.attribute_names import DIGESTS_ALL, DIGESTS_SECURE, UNFENCED
 from cib.values.scalars import is_true
 from manage.simulation.cleared_failures import ClearedFailure, failures_to_clear, without_failures
 from pengine.document.cluster_state import EMPTY_BLOCK, ClusterState, NodeStatus, ResourceHistory
+from pengine.graph import Graph
 from pengine.scheduler import Outcome
-from pengine.simulation.events import Change, HistoryWritten, NodeDown
-from pengine.simulation.graph_execution import DOWN, simulate
+from pengine.simulation.events import AttributeWritten, Change, HistoryWritten, NodeDown
+from pengine.simulation.graph_execution import DOWN, simulate, with_attribute
+from pengine.working_set.cluster_model import Cluster
 
 ROUNDS_MAX = 10
 """The maximum number of scheduler runs."""
@@ -27,9 +30,25 @@ class Transition(Struct, frozen=True):
     """The state after the transition."""
 
 
-def all_succeed(outcome: Outcome) -> list[Change]:
+def all_succeed(cluster: Cluster, graph: Graph) -> list[Change]:
     """Return the status changes of a transition in which every action succeeds."""
-    return simulate(outcome.cluster, outcome.graph).changes if outcome.graph.synapses else []
+    if not graph.synapses:
+        return []
+    return [*simulate(cluster, graph).changes, *_unfencing_records(graph, cluster.now)]
+
+
+def _unfencing_records(graph: Graph, now: int) -> Iterator[Change]:
+    """Yield the attributes that the DC writes after unfencing. Without them, each transition would unfence again."""
+    for action in (each for synapse in graph.synapses for each in synapse.actions if each.task == "stonith"):
+        meta = action.attributes or {}
+        if meta.get("CRM_meta_stonith_action") == "on":
+            values = {
+                UNFENCED: str(now),
+                DIGESTS_ALL: meta.get("CRM_meta_digests_all"),
+                DIGESTS_SECURE: meta.get("CRM_meta_digests_secure"),
+            }
+            node = action.node_uuid or "", action.node_name or ""
+            yield from (AttributeWritten(*node, name, value) for name, value in values.items() if value)
 
 
 def transitions(
@@ -47,11 +66,16 @@ def transitions(
 
 
 def _next_transition(state: ClusterState, outcome: Outcome, execute: Callable[[Outcome], list[Change]]) -> Transition:
-    changes = execute(outcome)
+    changes = [each for each in execute(outcome) if not _is_cancellation(each)]
     failures = failures_to_clear(outcome.graph)
     changed = with_changes(state, changes)
     after = without_failures(changed, failures)
     return Transition(changes, [] if after is changed else failures, after)
+
+
+def _is_cancellation(change: Change) -> bool:
+    """The simulator keeps a cancelled monitor in the history, so each later transition would cancel it again."""
+    return isinstance(change, HistoryWritten) and change.entries[0].task == "cancel"
 
 
 def with_changes(state: ClusterState, changes: Sequence[Change]) -> ClusterState:
@@ -63,6 +87,7 @@ def with_changes(state: ClusterState, changes: Sequence[Change]) -> ClusterState
         return state
     down = {change.node_name for change in changes if isinstance(change, NodeDown)}
     written: dict[str, dict[str, ResourceHistory]] = {}
+    attributes_written = [change for change in changes if isinstance(change, AttributeWritten)]
     statuses = {each.name for each in state.node_status}
     added = []
     for change in changes:
@@ -80,10 +105,13 @@ def with_changes(state: ClusterState, changes: Sequence[Change]) -> ClusterState
     def changed(status: NodeStatus) -> NodeStatus:
         if status.name in down:
             status = _fenced(status)
+        for each in (one for one in attributes_written if one.node_name == status.name):
+            transient = with_attribute(status.transient, f"status-{status.id}", each.name, each.value)
+            status = replace(status, transient=transient)
         new = written.get(status.name or "")
         if not new:
             return status
-        kept = [new.pop(each.id, each) for each in status.resources]
+        kept = [new.pop(history.id, history) for history in status.resources]
         return replace(status, resources=(*kept, *new.values()))
 
     return replace(state, source=None, node_status=tuple(map(changed, (*state.node_status, *added))))

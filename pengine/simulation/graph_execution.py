@@ -279,7 +279,7 @@ class _Simulator:
 
     def _set_attribute(self, position: int, name: str, value: str) -> None:
         old = self._status[position]
-        transient = _with_value(old.transient, f"status-{old.id}", name, value)
+        transient = with_attribute(old.transient, f"status-{old.id}", name, value)
         self._status[position] = NodeStatus(old.id, old.name, old.attributes, transient, old.utilization, old.resources)
         done = AttributeWritten(old.id or "", old.name or "", name, value)
         self._events.append(done)
@@ -424,7 +424,7 @@ def _value_of(block: NameValueBlock, name: str) -> str | None:
     return None
 
 
-def _with_value(block: NameValueBlock, set_id: str, name: str, value: str) -> NameValueBlock:
+def with_attribute(block: NameValueBlock, set_id: str, name: str, value: str) -> NameValueBlock:
     """Return a copy of the attribute sets in `block` with `name` set to `value`.
 
     If no set has the attribute yet, it is added to the set that comes first in the CIB. Because `block` is sorted by
