@@ -23,8 +23,7 @@ from manage.common.suggested_fix import Remedy, remedy
 from manage.configuration.temporary_marks import procedure_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.goals import Goal, Wanted
-from manage.status.queries import placed_on
-from manage.status.reader import read_status
+from manage.status.queries import partial_status, placed_on
 from manage.status.resource_location import find_views
 
 
@@ -97,7 +96,8 @@ def intending_move(cib: Element, resource: str, node: str) -> AbstractContextMan
 
 def origin_of(cib: Element, resource: str) -> str:
     """Return the only node on which a resource is promoted, or else runs. Return "" if there is no single node."""
-    parts = (part for view in find_views(read_status(Document(cib)).resources, resource) for part in view.primitives())
+    status = partial_status(Document(cib), [resource])
+    parts = (part for view in find_views(status.resources, resource) for part in view.primitives())
     promoted = {node.name for part in parts if part.role == "Promoted" for node in part.nodes}
     nodes = list(promoted) or placed_on(cib, resource)
     return nodes[0] if len(nodes) == 1 else ""

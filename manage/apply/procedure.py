@@ -195,7 +195,7 @@ class ApplyRun(Dialogue):
         result.actions = planned_actions(effects.steps)
         self._record_interruptions(effects)
         self._send("output", ["\n".join(line.text for line in preview_lines(effects))])
-        result.down = _new_outages(effects.states_before, effects.verdict(_ALL_AVAILABLE).down)
+        result.down = _new_outages(effects.states_before, effects.states_after.down(effects.states_before))
         result.risks = risks_added_by(effects, gather(self._backend, replication=False))
         for each in result.down:
             self._send("warning", [f"{each.resource} {'may' if each.pending else 'would'} be down: {each.reason}"])

@@ -13,7 +13,6 @@ from manage.simulation.json_output import PlannedOperation, Prediction, predicti
 from manage.simulation.placement_explanation import ExplainedPlacement, explain_placement
 from manage.simulation.text_output import TextWriter
 from manage.simulation.transition_steps import format_step
-from manage.simulation.transition_summary import TransitionSummary, summarize
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack_once
@@ -35,11 +34,6 @@ def certain_steps_of(data: Document | bytes) -> list[str]:
 
 def _plan(data: Document | bytes) -> ClusterPlan:
     return ClusterPlan(Document.of(data, "the configuration").root)
-
-
-def summary_of(data: Document | bytes) -> TransitionSummary:
-    """Return a structured summary of the transition that the scheduler would compute."""
-    return summarize(_outcome_of(data).cluster)
 
 
 def scores_of(data: Document | bytes) -> list[str]:

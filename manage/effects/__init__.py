@@ -5,5 +5,6 @@
 - `outage_causes`: whether an outage was requested or caused by a failure
 - `verdict`: the comparison of two states with the goals (pure)
 - `watching`: waiting for the verdict on a live cluster
-- `prediction`: the verdict and the interruptions that a simulation gives
+- `prediction`: the simulated effects of a change
+- `service_steps`, `preview_lines`: those effects by service, and as the lines of a preview
 """

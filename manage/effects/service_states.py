@@ -13,7 +13,7 @@ from cib.typed_views.claims import claims
 from cib.values.attribute_names import base_name
 from manage.effects.outage_causes import OutageCauses
 from manage.simulation.cluster_plan import ClusterPlan
-from manage.simulation.inactive_resources import explain_inactive
+from manage.simulation.inactive_resources import InactiveReason, explain_inactive
 from manage.status.model import ClusterStatus, ResourceView
 from manage.status.reader import StatusReader
 from manage.status.service_status import read_status_with_services
@@ -53,6 +53,7 @@ class ServiceStates:
 
     def __init__(self, data: Document | bytes, at: int, *, is_partial: bool = False) -> None:
         self._data, self.at, self.is_partial = data, at, is_partial
+        self._explained: dict[str, InactiveReason | None] = {}
 
     @cached_property
     def _document(self) -> Document:
@@ -135,10 +136,17 @@ class ServiceStates:
         """Return why a resource is not running or not promoted, or "" if that is unknown."""
         if blocked := self.blocked_by_deleted_node(name):
             return blocked
-        found = None if self.is_partial else explain_inactive(self.scheduled, [name]).get(name)
+        self._explain([name])
+        found = self._explained[name]
         if self.is_unpromoted(name) and (found is None or found.kind not in FAILURE_KINDS):
             return "no instance is in the required role"
         return "" if found is None else found.text
+
+    def _explain(self, names: list[str]) -> None:
+        """Cache the reasons of resources. Each call reads all resources, so pass many names at once."""
+        if missing := [name for name in names if name not in self._explained]:
+            found = {} if self.is_partial else explain_inactive(self.scheduled, missing)
+            self._explained |= {name: found.get(name) for name in missing}
 
     def blocked_by_deleted_node(self, name: str) -> str:
         """Return why a resource cannot start if it may still be active on a deleted node, otherwise "".
@@ -173,12 +181,13 @@ class ServiceStates:
             self.scheduled, lambda name: before.active_on(name) if before and before.is_visible(name) else None
         )
         recovering = {part.name for each in self.status.services if each.state != "down" for part in each.parts}
+        unwanted = [name for name in missing if not causes.is_requested(name)]
+        self._explain(unwanted)
         found = []
-        for name in missing:
-            if not causes.is_requested(name):
-                failed = causes.is_failure(name)
-                pending = self.is_unpromoted(name) or (name in recovering and not failed)
-                found.append(DownResource(name, self.reason(name) or "it is not running", pending, failed))
+        for name in unwanted:
+            failed = causes.is_failure(name)
+            pending = self.is_unpromoted(name) or (name in recovering and not failed)
+            found.append(DownResource(name, self.reason(name) or "it is not running", pending, failed))
         return [*found, *self._missing_instances(causes)]
 
     def lost_since(self, before: ServiceStates) -> list[DownResource]:
@@ -186,7 +195,8 @@ class ServiceStates:
 
         Unlike `down`, this includes outages that a standby, a ban or the stop of another resource explains.
         """
-        lost = (name for name, nodes in self.serving.items() if not nodes and before.serving.get(name))
+        lost = [name for name, nodes in self.serving.items() if not nodes and before.serving.get(name)]
+        self._explain(lost)
         return [DownResource(name, self.reason(name) or "it is not running", self.is_unpromoted(name)) for name in lost]
 
     def _missing_instances(self, causes: OutageCauses) -> Iterator[DownResource]:

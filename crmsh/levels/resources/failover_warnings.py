@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from cib.document import Document
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.lazy_import import on_demand
 from manage.actions.edit_configuration import read_copy
@@ -28,7 +29,7 @@ def warn_about_switchover(
     if scope is None or not (session.backend.live or session.dry_run):
         return
     if names := {each.get("id", "") for each in scope.iter("primitive") if each.get("type") == "postgresql"}:
-        for text in state_collection.check_switchover(copy.document, names, is_left):
+        for text in state_collection.check_switchover(Document(copy.base), names, is_left):
             session.warning(text)
 
 

@@ -15,6 +15,7 @@ from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import clear_leftovers, lifetime_end
 from manage.actions.resource_move import check_move, move_and_wait
 from manage.actions.resource_parameters import find_resource
+from manage.cib_backend import read_cib
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.queries import active_nodes
 
@@ -54,7 +55,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
     On a live cluster, that constraint is removed after the move, provided that the resource would stay on its new node.
     """
     words = [word for word in arguments[1:] if word != KEEP]
-    current = read_copy(session.backend)
+    current = WorkingCopy(read_cib(session.backend), with_status=False)
     _check_repeated(session, current, words)
     node, end, is_forced = _parse_move_arguments(current, words)
     warn_about_switchover(session, current, arguments[0], lambda primary: primary != node)
@@ -71,7 +72,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
 
     _wait_for_its_start(session, arguments[0], words)
     if not (is_live and waits) or session.dry_run:
-        with move_and_ban.intending_move(current.cib, arguments[0], node):
+        with move_and_ban.intending_move(current.base, arguments[0], node):
             edit_and_report(session, change)
         return
     progress = partial(print_progress, session)
