@@ -197,3 +197,12 @@ def test_a_change_just_before_the_commit_is_checked(
     assert program.settled(program.asks("POST", f"{here}/commit", consent))["state"] == state
     assert 'id="late"' in path.read_text()
     assert ('value="Stopped"' in path.read_text()) == (state == "done")
+
+
+def test_a_failed_cleanup_offers_no_undo(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("manage.frontend.actions.execution._await_verdict", lambda _, job: job.mishaps.append("failed"))
+    shown = client.http.post("/api/v1/previews", json={"action": "resource.cleanup", "name": "web"}).json()
+    job = client.finished(client.http.post("/api/v1/actions", json={"expect": shown["expect"]}))
+    page = words(client.http.get(f"/jobs/{job['id']}").text)
+    assert "The request remains in effect." in page
+    assert "undo" not in page.lower()

@@ -197,3 +197,12 @@ def test_the_api_rejects_an_unknown_version(tmp_path: Path) -> None:
     program = Program(tmp_path / "cib.xml")
     assert "0.4 is not available" in program.asks("POST", "drafts?base=0.4", "primitive web Dummy", 412)["title"]
     assert program.asks("GET", "drafts")["drafts"] == []
+
+
+def test_two_parameters_of_one_resource_conflict_as_in_the_shell(editor: Editor) -> None:
+    other_user(editor.path, "resource param web set fake old")
+    editor.opens("/drafts/new?object=web")
+    other_user(editor.path, "resource param web set state /run/theirs")
+    told = editor.presses(SEE, params__fake="mine")
+    assert '- params fake=old state="/run/theirs" + params fake=mine' in told
+    assert APPLY not in editor.buttons()
