@@ -112,6 +112,7 @@ def ban_from_node(copy: WorkingCopy, resource: str, node: str = "", end: str = "
     name = find_resource(copy, resource).get("id", "")
     node = node or _single_node(name, placed_on(copy.cib, name), "to ban it from")
     goal = Goal(Wanted.BANNED, name, checked_node(copy, node))
+    copy.intent = f"banned {name} from {goal.node}"
     return Constrained(name, ban(copy, name, node, end=end), goal, end, parent_scope_notice(copy, name))
 
 
