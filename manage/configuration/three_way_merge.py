@@ -6,9 +6,9 @@ from typing import Literal
 
 from cib.tree.xml import Element, children, clone, is_comment, new_element, tag_of, text_of_comment, to_canonical
 
-_MEMBERS_IN_ORDER = ("group", "clone", "master")
+_MEMBERS = ("primitive", "group")
 _PAIRS = ("cluster_property_set", "meta_attributes", "utilization")
-_MERGEABLE = (*_MEMBERS_IN_ORDER, *_PAIRS, "primitive", "template", "node")
+_MERGEABLE = (*_PAIRS, "group", "clone", "master", "primitive", "template", "node")
 """Elements whose children can be merged independently.
 
 A resource's parameters cannot, because values such as an address and its netmask belong together. The same is true of
@@ -116,25 +116,31 @@ def _merge_children(woven: Element, old: Element, theirs: Element, yours: Elemen
     }
     for part in children(woven):
         woven.remove(part)
-    order = _order(tag_of(woven), list(before), list(there), list(here), winner)
-    for key in dict.fromkeys([*order, *parts]):  # A part that one side removed may survive from the other.
-        part_ = parts[key]
+    members = {key for key, part in parts.items() if part is not None and key[0] in _MEMBERS}
+    for key in dict.fromkeys([*_order(members, list(before), list(there), list(here), winner), *parts]):
+        part_ = parts[key]  # A part that one side removed may survive from the other.
         if part_ is not None:
             woven.append(part_)
 
 
-def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner: MergeSide) -> list[Key]:
+def _order(members: set[Key], old: list[Key], theirs: list[Key], yours: list[Key], winner: MergeSide) -> list[Key]:
     """Return the order of an element's children after a three-way merge.
 
-    In a group, the order is the start order, so it is a conflict if both sides changed it.
+    `members` are the resources that remain in a group or clone. Their order is the start order, so it is a conflict if
+    both sides changed it and the result would depend on which side is preferred.
     """
+
+    def start_order(keys: list[Key]) -> list[Key]:
+        return [key for key in dict.fromkeys(keys) if key in members]
+
     if theirs == old:
         return yours
-    if yours != old and tag in _MEMBERS_IN_ORDER and not winner:
-        raise ConflictingEdits
-    if winner == "yours" and yours != old:
-        return [*yours, *(key for key in theirs if key not in yours)]
-    return [*theirs, *(key for key in yours if key not in theirs)]
+    if start_order(yours) != start_order(old):
+        if start_order(theirs) == start_order(old):
+            return yours + theirs
+        if not winner and start_order(yours + theirs) != start_order(theirs + yours):
+            raise ConflictingEdits
+    return yours + theirs if winner == "yours" and yours != old else theirs + yours
 
 
 def _by_key(element: Element) -> dict[Key, Element]:
