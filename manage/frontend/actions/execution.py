@@ -8,9 +8,10 @@ from typing import NamedTuple
 
 from cib.document import Document
 from cib.errors import CibError
-from cib.requests import Request
+from cib.requests import Request, Write
 from cib.tree.xml import parse_xml
 from crmd.client import Client, ClientError
+from crmd.messages import WritesTried
 from ipc import exit_codes
 from ipc.change_intent import Intent, current_intent, intending
 from ipc.tool_error import Failure
@@ -65,6 +66,9 @@ class _NotifyingBackend(Backend):
         if writes := [request for request in requests if request.op != "query"]:
             self._tell(writes)
         return results
+
+    def try_writes(self, writes: Sequence[Write]) -> WritesTried:
+        return self._backend.try_writes(writes)
 
     def is_filtered(self) -> bool:
         return isinstance(self._backend, _PartialViewBackend)

@@ -18,8 +18,10 @@ from crmd.messages import (
     Failed,
     Fence,
     FencingChecked,
+    TryWrites,
     UpdateAttribute,
 )
+from ipc import exit_codes
 from manage.simulation.editable_status import StatusCopy
 from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
 from manage.status.model import NodeView
@@ -56,6 +58,8 @@ def answer(controller: Controller, request: ClientRequest) -> Done | Failed | Fe
             return FencingChecked(request.id, node, answers, 1)
         case CleanupResource():
             return Done(request.id)
+        case TryWrites():
+            return Failed(request.id, exit_codes.UNAVAILABLE, "the mock controller checks no writes")
     return Failed(request.id, 76, f"{type(request).__name__} was not expected")
 
 

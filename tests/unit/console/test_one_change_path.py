@@ -12,6 +12,7 @@ import httpx2
 import pytest
 
 from cib.values.validation_reports import Report
+from crmd.messages import Failed
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
@@ -19,6 +20,7 @@ from lab.namespaces.waiting import wait_for
 from manage.cib_backend import FileBackend
 from manage.frontend.actions import action_queue
 from manage.simulation.editable_status import StatusCopy
+from tests.unit.console import deeds
 from tests.unit.console.clusters import WELL, cluster, node, operation
 from tests.unit.console.drafting import Editor
 from tests.unit.console.served import Served, served
@@ -127,6 +129,15 @@ def test_a_running_resource_is_stopped_before_its_removal(client: Client, way: s
     assert 'id="job-last"' in stopped
     assert 'operation_key="web_stop_0"' in stopped
     assert '<primitive id="web"' not in client.controller.document
+
+
+def test_nothing_is_stopped_if_the_cluster_would_reject_the_removal(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shown = client.http.post("/api/v1/previews", json={"action": "resource.delete", "name": "web"}).json()
+    monkeypatch.setattr(deeds, "answer", lambda _, request: Failed(request.id, 4, "ACLs do not allow the deletion"))
+    job = client.finished(client.http.post("/api/v1/actions", json={"expect": shown["expect"], "confirm": "web"}))
+    assert (job["told"][-1], client.controller.writers) == ("ACLs do not allow the deletion", [])
 
 
 def test_the_preview_follows_a_corrected_resource_until_the_cluster_is_idle(tmp_path: Path) -> None:
