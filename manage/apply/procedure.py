@@ -88,7 +88,7 @@ class ApplyRun(Dialogue):
         """Return the edit that makes the current configuration equal to the file, or None if they are equal."""
         self._planned_on = current = read_cib(self._backend)
         cib, unfinished = without_temporary_stops(current)
-        plan = plan_apply(self._file, cib, discard=self._options.discard, obscure=self._options.obscure)
+        plan = plan_apply(self._file, without_status(cib), discard=self._options.discard, obscure=self._options.obscure)
         self._send("warning", (f"{each.text}; this change ends that stop" for each in unfinished))
         if self._backend.live and is_false(cib.get("have-quorum")):
             self._send("warning", ["this node has no quorum, so its copy of the configuration may be outdated"])
