@@ -28,7 +28,8 @@ from manage.configuration.declared_file import DeclaredFile
 from manage.configuration.recorded_changes import RecordedChange
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
-from manage.drill.change_forecast import risks_added_by
+from manage.drill.change_forecast import new_risks
+from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import gather
 from manage.effects.goals import Goal, Wanted
 from manage.effects.prediction import PredictedEffects
@@ -195,8 +196,10 @@ class ApplyRun(Dialogue):
         result.actions = planned_actions(effects.steps)
         self._record_interruptions(effects)
         self._send("output", ["\n".join(line.text for line in preview_lines(effects))])
+        if not can_affect_failover(effects):
+            return  # Every resource keeps its node and role, so no outage is new either.
         result.down = _new_outages(effects.states_before, effects.states_after.down(effects.states_before))
-        result.risks = risks_added_by(effects, gather(self._backend, replication=False))
+        result.risks = new_risks(effects, gather(self._backend, replication=False))
         for each in result.down:
             self._send("warning", [f"{each.resource} {'may' if each.pending else 'would'} be down: {each.reason}"])
         self._send("warning", (f"after this change, {each.text}" for each in result.risks))

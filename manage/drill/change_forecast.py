@@ -7,7 +7,6 @@ from functools import cache
 from msgspec import Struct
 
 from manage.drill.failover_forecast import Forecaster
-from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.forecast_regressions import answer_of, describe_regression
 from manage.effects.prediction import PredictedEffects
@@ -22,13 +21,11 @@ class NewRisk(Struct, frozen=True):
     text: str
 
 
-def risks_added_by(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
-    """Return the node failures that would leave a service down with a change, but not without it. Raises Failure."""
-    return simulate_new_risks(effects, evidence) if can_affect_failover(effects) else []
+def new_risks(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
+    """Return the node failures that would leave a service down with a change, but not without it. Raises Failure.
 
-
-def simulate_new_risks(effects: PredictedEffects, evidence: Evidence) -> list[NewRisk]:
-    """Like `risks_added_by`, but always simulate the loss of every node."""
+    This simulates the loss of every node. To save that time, check `failover_inputs.can_affect_failover` first.
+    """
 
     @cache
     def forecaster(plan: ClusterPlan) -> Forecaster:

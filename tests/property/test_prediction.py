@@ -8,7 +8,7 @@ from lxml import etree
 
 from cib.errors import CibError
 from cib.tree.xml import Element, clone
-from manage.drill.change_forecast import simulate_new_risks
+from manage.drill.change_forecast import new_risks
 from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
 from manage.effects.prediction import PredictedEffects
@@ -76,7 +76,8 @@ def test_skipping_node_losses_hides_no_risk() -> None:
             for _ in range(3):
                 effects = PredictedEffects(plan, edited(plan.cib, chance))
                 if not can_affect_failover(effects):
-                    assert simulate_new_risks(effects, Evidence()) == []
+                    assert new_risks(effects, Evidence()) == []
+                    assert effects.states_after.serving == effects.states_before.serving
                     skipped += 1
         except CibError:
             pass

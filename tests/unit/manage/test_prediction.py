@@ -7,7 +7,7 @@ import pytest
 from bench.generated import cluster
 from cib.tree.xml import Element, parse_xml
 from manage.configuration.working_copy import WorkingCopy
-from manage.drill.change_forecast import risks_added_by
+from manage.drill.change_forecast import new_risks
 from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
 from manage.effects.prediction import PredictedEffects
@@ -91,12 +91,16 @@ def test_a_harmless_commit_takes_one_scheduler_run(runs: list[object]) -> None:
 
 
 def test_each_transition_is_computed_once(runs: list[object]) -> None:
-    effects = effects_of(running(), "primitive app Dummy params fake=2")
+    effects = effects_of(running(), "primitive app Dummy params fake=2 op monitor interval=10s timeout=20s")
     runs.clear()
     assert effects.warnings == ["this change interrupts app: restart on node1"]
     assert [line.text for line in preview_lines(effects)] == ["will restart app on node1"]
-    assert risks_added_by(effects, Evidence()) == []
+    assert not can_affect_failover(effects)
     assert len(runs) == 3  # The idle cluster, the restart, and the idle cluster after it.
+
+
+def test_a_simulated_cancellation_is_not_repeated() -> None:
+    assert len(list(effects_of(running(), "primitive app Dummy params fake=1").changed.decisions())) == 1
 
 
 def test_a_simulated_unfencing_is_not_repeated() -> None:
@@ -135,7 +139,9 @@ def test_agent_settings_need_no_simulated_node_loss(line: str) -> None:
     ],
 )
 def test_a_change_that_moves_nothing_can_add_a_risk(earlier: tuple[str, ...], line: str) -> None:
-    risks = risks_added_by(effects_of(running(*earlier), line), Evidence())
+    effects = effects_of(running(*earlier), line)
+    assert can_affect_failover(effects)
+    risks = new_risks(effects, Evidence())
     assert [each.node for each in risks if "app" in each.services] == ["node1"]
 
 
