@@ -16,10 +16,8 @@ from cib.values.attribute_names import FailureName, base_name
 from cib.values.version import VERSION_ATTRIBUTES
 from manage.effects.prediction import PredictedEffects
 from manage.simulation.cluster_plan import ClusterPlan
-from manage.simulation.transition_steps import PlannedStep
 from pengine.document.cluster_state import EMPTY_BLOCK, ClusterState, ResourceDefinition
 
-_IN_PLACE = ("restart", "reload", "re-promote")
 _RUNNING = (0, 8)
 """The exit codes of a probe for a running and for a promoted resource."""
 _PARAMETER_RULES = finder("configuration//expression[@value-source='param']")
@@ -32,7 +30,7 @@ def can_affect_failover(effects: PredictedEffects) -> bool:
     That is the case if the change edits only parameters, descriptions, operation timeouts, alerts or ACLs, and if it
     at most restarts resources on their nodes. Raises CibError.
     """
-    if effects.cancelled or not all(map(_is_in_place, effects.steps)):
+    if effects.cancelled or not all(step.is_in_place for step in effects.steps):
         return True
     old, new = effects.unchanged, effects.changed
     if _configuration(old) != _configuration(new) or old.state.node_status != new.state.node_status:
@@ -41,10 +39,6 @@ def can_affect_failover(effects: PredictedEffects) -> bool:
     pairs = zip(_members(old.state.resources), _members(new.state.resources), strict=True)
     edited = {name for (name, before), (_, after) in pairs if before != after}
     return not _failed(old.state).isdisjoint({*edited, *(base_name(step.subject) for step in effects.steps)})
-
-
-def _is_in_place(step: PlannedStep) -> bool:
-    return step.action in _IN_PLACE and not step.blocked and step.origin in (None, step.destination)
 
 
 def _configuration(plan: ClusterPlan) -> tuple[ClusterState, list[str]]:

@@ -19,6 +19,7 @@ from manage.simulation.transition_steps import PlannedStep, planned_steps
 from manage.simulation.transition_summary import summarize
 from pengine.document.cluster_state import ClusterState
 from pengine.gc_pause import paused_gc
+from pengine.graph import CRM_EVENT
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.events import Change
@@ -32,6 +33,8 @@ class Decision(Struct, frozen=True):
     probed: frozenset[str]
     """The resources whose state the transition has yet to determine."""
     notes: list[str]
+    is_last: bool
+    """Whether the cluster is known to be idle after the transition, without another scheduler run."""
 
 
 class ClusterPlan:
@@ -89,6 +92,8 @@ class ClusterPlan:
 
     def _advance(self) -> bool:
         """Simulate the next transition, and return whether there was one."""
+        if self._pending is not None and self._decisions[-1].is_last:
+            return False
         pending, self._pending = self._pending, None
         if pending is None:  # An exception also ends the generator, so start again.
             self._decisions, self._transitions = [], []
@@ -180,7 +185,20 @@ def _decision_of(outcome: Outcome) -> Decision:
     steps += planned_steps(summarize(outcome.cluster))
     probes = (each for each in actions if each.task_key.endswith("_monitor_0"))
     probed = frozenset(base_name(each.resource.id) for each in probes if each.resource)
-    return Decision(steps, probed, outcome.notes)
+    return Decision(steps, probed, outcome.notes, not probed and _only_restarts(outcome, steps))
+
+
+def _only_restarts(outcome: Outcome, steps: list[PlannedStep]) -> bool:
+    """Return whether a transition ends in the placement that the scheduler has just chosen to keep.
+
+    Failures, remote nodes and actions of the controller could change more of the status than that.
+    """
+    cluster = outcome.cluster
+    if cluster.failed_operations or any(node.is_remote_kind for node in cluster.nodes):
+        return False
+    actions = (action for synapse in outcome.graph.synapses for action in synapse.actions)
+    is_plain = all(action.kind != CRM_EVENT and action.task != "delete" for action in actions)
+    return is_plain and bool(steps) and all(step.is_in_place for step in steps)
 
 
 def _combined(found: list[Decision]) -> list[PlannedStep]:

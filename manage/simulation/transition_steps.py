@@ -35,6 +35,12 @@ class PlannedStep(NamedTuple):
         return self.action in INTERRUPTING and not self.blocked
 
     @property
+    def is_in_place(self) -> bool:
+        """Return whether a healthy resource is restarted or reloaded, and keeps its node and role."""
+        is_restart = self.action in ("restart", "reload", "re-promote")
+        return is_restart and not self.blocked and self.origin in (None, self.destination)
+
+    @property
     def brings_up(self) -> bool:
         """Return whether the resource is expected to run after the step."""
         return self.action not in ("stop", "demote", "fence") and not self.blocked

@@ -67,6 +67,23 @@ def test_the_simulated_state_matches_the_written_cib() -> None:
     assert try_seeds(compare, CLUSTERS) > CLUSTERS // 4
 
 
+def test_a_plan_that_ends_after_restarts_misses_no_step() -> None:
+    def compare(seed: int) -> int:
+        chance, shortened = Random(seed), 0
+        try:
+            idle = ClusterPlan(ClusterPlan(generated(seed), NOW).final_cib, NOW)
+            for _ in range(3):
+                plan = idle.with_configuration(edited(idle.cib, chance))
+                if list(plan.decisions())[-1].is_last:
+                    assert set(plan.with_configuration(plan.cib, once_idle=True).steps) <= set(plan.steps)
+                    shortened += 1
+        except CibError:
+            pass
+        return shortened
+
+    assert try_seeds(compare, CLUSTERS) > 0
+
+
 def test_skipping_node_losses_hides_no_risk() -> None:
     def compare(seed: int) -> int:
         chance, skipped = Random(seed), 0

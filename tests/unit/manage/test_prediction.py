@@ -96,7 +96,7 @@ def test_each_transition_is_computed_once(runs: list[object]) -> None:
     assert effects.warnings == ["this change interrupts app: restart on node1"]
     assert [line.text for line in preview_lines(effects)] == ["will restart app on node1"]
     assert not can_affect_failover(effects)
-    assert len(runs) == 3  # The idle cluster, the restart, and the idle cluster after it.
+    assert len(runs) == 2  # With and without the change.
 
 
 def test_a_simulated_cancellation_is_not_repeated() -> None:
