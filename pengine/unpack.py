@@ -50,7 +50,7 @@ def unpack_element(root: Element, zone: tzinfo = UTC, *, as_run: bool = False) -
 
 
 def unpack_once(
-    root: Element, zone: tzinfo = UTC, *, as_run: bool = False, status_of: ClusterState | None = None
+    root: ChangeableElement, zone: tzinfo = UTC, *, as_run: bool = False, status_of: ClusterState | None = None
 ) -> ClusterState:
     """Like `unpack`, but faster, because the resulting state cannot be patched.
 
