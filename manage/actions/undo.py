@@ -121,7 +121,7 @@ def _reverse_merge(change: RecordedChange, cib: Element, current: Element) -> tu
     except Conflict as error:
         raise UndoConflict(error.objects) from None
     edit.intent = f"undid: {description_of(change)}"
-    # The request to undo a creation is the consent to stop and remove the resource.
+    # The request to undo a specific creation is the consent to stop and remove the resource.
     old, new = ({each.get("id", "") for each in root.iter("primitive", "bundle")} for root in (current, edit.root))
     edit.confirmed_removals = old - new
     return edit, warnings

@@ -62,7 +62,8 @@ def _undo_recorded_change(session: ShellSession) -> None:
     else:
         session.copy.replace_configuration(clone(edit.root))
         session.copy.document.set_attributes(session.copy.cib, edit.cib.items())
-        session.copy.intent, session.copy.confirmed_removals = edit.intent, edit.confirmed_removals
+        # The last change may be another administrator's, so the removal of a running resource still needs consent.
+        session.copy.intent = edit.intent
         if not _commit_or_keep(session, f"Undo {what}?", f"the configuration without {what}"):
             return
     if not session.dry_run:

@@ -172,3 +172,9 @@ def test_a_change_without_effect_is_not_skipped(cluster):
     cluster.change(*ADDRESS, ALICE)
     cluster.change(*reversed(ADDRESS), ALICE)
     assert "there is nothing to undo" in refused(cluster)
+
+
+def test_the_undo_of_a_creation_does_not_remove_a_running_resource_without_consent(cluster):
+    cluster.record(TWO_NODES.replace('<primitive id="web"', '<primitive id="former"'))
+    cluster.record(TWO_NODES, (BOB,))
+    assert "web is running but not in the new configuration" in refused(cluster)
