@@ -44,6 +44,7 @@ def rebase(copy: WorkingCopy, current: Element, choose: Chooser) -> WorkingCopy:
             _remove_elsewhere(document, clash.key, {object_id(each) for each in (wanted, *objects_in(wanted))})
     result = WorkingCopy.between(current, document.root)
     result.is_running, result.confirmed_removals = copy.is_running, set(copy.confirmed_removals)
+    result.intent = copy.intent
     return result
 
 
