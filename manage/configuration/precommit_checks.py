@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 else:
     node_addresses = on_demand("manage.configuration.node_addresses", preload=False)
 
+_LOOP = "constraint.loop"
 _META_VALUE = "meta.value"
 _HARMFUL = (INVALID_VALUE, _META_VALUE, "agent.unique", "agent.address")
 _NOT_ABOUT_VALUES = (SHORT_TIMEOUT, "agent.missing")
@@ -44,8 +45,6 @@ class CheckPolicy(Struct, frozen=True):
     """Whether the errors of that check are only warnings."""
     monitors: bool = False
     """Whether to warn about new resources without a monitor."""
-    strict_values: bool = False
-    """Whether an invalid parameter value is an error even if the change interrupts no service."""
     strict_loops: bool = False
     """Whether a colocation loop is an error. Such loops work in Pacemaker, and occur in its users' scripts."""
     as_live: bool = False
@@ -60,26 +59,37 @@ class CheckPolicy(Struct, frozen=True):
     """The errors that the user has already overridden. They are not reported again."""
 
 
-def check_configuration(copy: WorkingCopy, backend: Backend, policy: CheckPolicy) -> list[Report]:
-    """Return all errors and warnings of a configuration."""
-    reports = problems(copy, agents=_check_resources(copy, backend, policy, whole=True))
+def check_configuration(
+    copy: WorkingCopy, backend: Backend, policy: CheckPolicy, interrupts_service: Callable[[], bool]
+) -> list[Report]:
+    """Return all errors and warnings of a configuration, including any pending changes."""
+    reports = _tolerate_harmless(_check_resources(copy, backend, policy, whole=True), interrupts_service)
+    reports = problems(copy, agents=reports)
     return _with_loop_errors(reports, policy) if policy.strict_loops else reports
 
 
 def check_change(
     change: WorkingCopy, backend: Backend, policy: CheckPolicy, interrupts_service: Callable[[], bool]
 ) -> list[Report]:
-    """Return the errors and warnings that a change introduces. Earlier errors are repeated as warnings.
-
-    A script may create a resource with a placeholder, and set the real value with its next command. An invalid
-    parameter value is therefore only a warning if the change interrupts no service.
-    """
-    reports = _check_resources(change, backend, policy, whole=False)
-    has_invalid_value = any(each.code == INVALID_VALUE and each.severity == "error" for each in reports)
-    if has_invalid_value and not policy.strict_values and not interrupts_service():
-        reports = [replace(each, severity="warning") if each.code == INVALID_VALUE else each for each in reports]
+    """Return the errors and warnings that a change introduces. Earlier errors are repeated as warnings."""
+    reports = _tolerate_harmless(_check_resources(change, backend, policy, whole=False), interrupts_service)
     reports = _with_loop_errors(problems(change, since_base=True, agents=reports), policy)
     return [each for each in reports if each not in policy.overridden]
+
+
+def _tolerate_harmless(reports: list[Report], interrupts_service: Callable[[], bool]) -> list[Report]:
+    """Turn the errors about invalid parameter values into warnings if the change interrupts no service.
+
+    A script may create a resource with a placeholder, and set the real value with its next command.
+    """
+    if not any(each.code == INVALID_VALUE and each.severity == "error" for each in reports) or interrupts_service():
+        return reports
+    return [replace(each, severity="warning") if each.code == INVALID_VALUE else each for each in reports]
+
+
+def deserves_question(problem: Report) -> bool:
+    """Return whether a problem is tolerated only for the sake of scripts, so that a person should confirm it."""
+    return problem.severity == "warning" and problem.code in (INVALID_VALUE, _LOOP)
 
 
 def can_be_overridden(errors: list[Report]) -> bool:
@@ -109,7 +119,7 @@ def _with_loop_errors(reports: list[Report], policy: CheckPolicy) -> list[Report
     """Turn the warnings about constraint loops into errors."""
     return [
         replace(each, severity="error")
-        if each.code == "constraint.loop" and (policy.strict_loops or each.element != "rsc_colocation")
+        if each.code == _LOOP and (policy.strict_loops or each.element != "rsc_colocation")
         else each
         for each in reports
     ]

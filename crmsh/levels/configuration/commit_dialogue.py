@@ -12,7 +12,7 @@ from ipc.lazy_import import on_demand
 from manage.change.operation import Dialogue
 from manage.change.review import Review
 from manage.configuration.default_hints import default_hints
-from manage.configuration.precommit_checks import CheckPolicy
+from manage.configuration.precommit_checks import CheckPolicy, deserves_question
 
 if TYPE_CHECKING:
     from crmsh.levels.configuration import change_review
@@ -27,8 +27,7 @@ def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPol
         relaxed=session.preference("check-mode") == "relaxed",
         # Scripts often add the monitor with a second command, and some treat any output as a failure.
         monitors=_is_watched(session),
-        strict_values=session.interactive,
-        strict_loops=session.interactive or session.atomic,
+        strict_loops=session.atomic,
         overridden=session.overridden_errors,
     )
 
@@ -117,6 +116,8 @@ class CommitDialogue(ShellDialogue):
         session, question = self._session, self._question
         if session.omissions:
             question = "Commit without that input?"
+        elif any(map(deserves_question, review.problems)):
+            question = "Commit despite the warnings?"
         elif session.needs_review:
             question = question or "Commit these changes?"
         if review.interrupts_service:

@@ -62,7 +62,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 def verify_copy(session: ShellSession, copy: WorkingCopy) -> None:
     """Print the errors and warnings of a configuration. Raises CommandError if there are errors."""
     policy = replace(check_policy(session), strict_loops=session.interactive)
-    found = check_configuration(copy, session.backend, policy)
+    found = check_configuration(copy, session.backend, policy, lambda: Review(copy, session.backend).interrupts_service)
     session.report(Problems(found))
     print_problems(session, found)
     if any(each.severity == "error" for each in found):

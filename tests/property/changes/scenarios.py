@@ -30,8 +30,6 @@ class Scenario:
     crashed: str
     """A resource that has failed once, and has therefore left its node."""
     verdict: Verdict
-    is_tolerated: bool
-    """Whether the edit is invalid only because of a parameter of a stopped resource."""
 
     @property
     def removes_resources(self) -> bool:
@@ -72,8 +70,9 @@ def scenario(seed: int) -> Scenario:
     elif disturbance in ("unrelated", "conflicting", "same object"):
         concurrent = _put(_location("their-choice", "cache", random.choice(NODES), "700"))
     crashed = random.choice(("db", "web")) if disturbance == "failed monitor" else ""
-    is_tolerated = (title, disturbance) == ("invalid address", "failed start")
-    return Scenario(f"{title}, {disturbance}", seen, edit, concurrent, crashed, verdict, is_tolerated)
+    if (title, disturbance) == ("invalid address", "failed start"):
+        verdict = "applied"  # The address is stopped, so its value interrupts nothing.
+    return Scenario(f"{title}, {disturbance}", seen, edit, concurrent, crashed, verdict)
 
 
 def _conflicting(old: Item | None, new: Item | None) -> Item:

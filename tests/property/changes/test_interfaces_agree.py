@@ -1,12 +1,11 @@
 """A change has the same verdict, preview and result through every interface, and the cluster does what was previewed.
 
-The interfaces differ by design in three ways:
+The interfaces differ by design in two ways:
 
 - `apply` declares the whole configuration and has no version that the user saw. Its file therefore includes the other
   user's change, and it overwrites a conflicting change.
 - The removal of a running resource needs consent. That is `delete --force` at the prompt, `crm -y` for an edit of
   cib.xml, `--stop-removed` for `apply`, and the typed name in the console and the REST API.
-- Only the prompt rejects an invalid parameter value in a change that interrupts no service.
 """
 
 import re
@@ -17,7 +16,7 @@ import pytest
 
 from ipc.files.node_directories import NodeDirectories
 from tests.property.changes.configurations import FENCE_DEVICE
-from tests.property.changes.interfaces import INTERFACES, Attempt, apply_file, shell_prompt
+from tests.property.changes.interfaces import INTERFACES, Attempt, apply_file
 from tests.property.changes.scenarios import KINDS, Scenario, edited, scenario
 from tests.property.changes.served_cluster import Action, served_cluster
 from tests.seeds import BULK, first_seed
@@ -61,8 +60,7 @@ def attempt_through(interface, case: Scenario, directory: Path, monkeypatch) -> 
     for name, value in directories.environment().items():
         monkeypatch.setenv(name, value)
     is_overwritten = interface is apply_file and case.verdict == "conflict"
-    is_tolerated = interface is not shell_prompt and case.is_tolerated
-    expected = "applied" if is_overwritten or is_tolerated else case.verdict
+    expected = "applied" if is_overwritten else case.verdict
     with served_cluster(directories) as cluster:
         cluster.install(case.seen)
         if case.crashed:

@@ -58,7 +58,10 @@ def test_apply_and_crm_resource_reject_it_too(tmp_path, monkeypatch, capsys):
 def test_script_may_use_a_placeholder_that_interrupts_nothing():
     cluster = cluster_with(*SITE)
     line = "configure primitive new ocf:pacekeeper:IPaddr2 ip=CHANGEME meta target-role=Stopped"
-    assert crm(cluster, line, interactive=True).failed
+    asked = crm(
+        cluster, line, interactive=True, ask=lambda question: "n" if "despite the warnings" in question else "y"
+    )
+    assert asked.failed
     ran = crm(cluster, line, "verify", "configure set vip.ip 172.16.20.111", "resource param new set ip 172.16.20.5")
     assert (ran.failed, ran.err.count("WARNING: primitive 'new': parameter ip")) == (False, 2), ran.err
 
