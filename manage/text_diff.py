@@ -9,7 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from cib.access.masking import without_secrets
-from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
+from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text, without_status
 from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.tool_error import Failure
@@ -126,7 +126,7 @@ def _masked_xml(element: Element, obscure: tuple[str, ...]) -> str:
 
 def _configuration_of(cib: Element | bytes) -> WorkingCopy:
     try:
-        return WorkingCopy(parse_xml(cib) if isinstance(cib, bytes) else cib, with_status=False)
+        return WorkingCopy(without_status(parse_xml(cib) if isinstance(cib, bytes) else cib))
     except MalformedXml as error:
         raise Failure(exit_codes.DATA_ERROR, f"the document is not well-formed: {error}") from None
 
