@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from cib.requests import Request, Write
-from cib.tree.xml import Element, clone, new_element, parse_xml, to_line
+from cib.document import Document
+from cib.errors import CibError
+from cib.requests import Request
+from cib.tree.xml import Element, clone, new_element, to_line
 from ipc.change_intent import intending
 from ipc.lazy_import import on_demand
 from manage.change.instance_layout import may_remove_instances
@@ -14,14 +16,17 @@ from manage.cib_backend import Backend, read_cib
 from manage.configuration.sections import configuration_in
 
 if TYPE_CHECKING:
+    from cib import operations
     from manage.change import operation
     from manage.configuration import working_copy
 else:
+    operations = on_demand("cib.operations")
     operation = on_demand("manage.change.operation")
     working_copy = on_demand("manage.configuration.working_copy")
 
-_REMOVING = ("delete", "replace", "patch", "erase")
+_REMOVING = ("delete", "replace", "erase")
 _SECTIONS_WITH_RESOURCES = ("", "cib", "all", "configuration", "resources")
+_PATHS_WITHOUT_RESOURCES = ("/cib/status", "/cib/configuration/crm_config", "/cib/configuration/constraints")
 _OWN_ATTRIBUTES = ("admin_epoch", "remote-tls-port", "remote-clear-port")
 """The attributes of the `cib` element that an administrator sets, and that are not part of a change."""
 
@@ -35,8 +40,12 @@ def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool
     if not backend.live or not any(map(_may_remove, requests)):
         return backend.apply(requests, force)
     current = read_cib(backend)
-    tried = backend.try_writes([Write(tuple(requests), force)])
-    wanted = parse_xml(tried.xml)
+    trial = Document(clone(current))
+    try:
+        results = operations.perform(trial, requests)
+    except CibError:
+        return backend.apply(requests, force)  # The cluster's own verdict counts.
+    wanted = trial.root
     if not may_remove_instances(current, wanted):
         return backend.apply(requests, force)
     edit = working_copy.WorkingCopy(current, with_status=False)
@@ -47,7 +56,7 @@ def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool
     with intending():
         operation.make_change(backend, edit, dialogue=operation.AcceptingRemovals(), force=force)
         _set_attributes(backend, current, wanted, force=force)
-    return tried.results
+    return results
 
 
 def upgrade_schema(backend: Backend, *, force: bool) -> None:
@@ -56,7 +65,12 @@ def upgrade_schema(backend: Backend, *, force: bool) -> None:
 
 
 def _may_remove(request: Request) -> bool:
-    return request.op in _REMOVING and (bool(request.xpath) or request.section in _SECTIONS_WITH_RESOURCES)
+    """Return whether a request needs a trial. The writes of agents during a failover must not wait for one."""
+    if request.op == "patch":
+        return b"resources" in request.xml
+    if request.xpath:
+        return request.op in _REMOVING and not request.xpath.startswith(_PATHS_WITHOUT_RESOURCES)
+    return request.op in _REMOVING and request.section in _SECTIONS_WITH_RESOURCES
 
 
 def _set_attributes(backend: Backend, before: Element, after: Element, *, force: bool) -> None:
