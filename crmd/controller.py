@@ -495,6 +495,8 @@ class Controller:
                     self._outbox.send(asked.origin, ForwardAnswer(asked.number, fencing_reply(done)))
             case ToolWrite(_, requests, user, program, force):
                 member.local_replica.write(effect, requests, now, user=user, client=program, force=force)
+                if dc is not None and not force:
+                    dc.on_change_requested(requests, self.state, now)
             case (
                 WriteEnded() | OthersChanged() | ConfigurationHere() | ReplicaInStep() | CibAdopted() | NodesCommitted()
             ):

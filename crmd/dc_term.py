@@ -13,6 +13,8 @@ from msgspec.structs import replace
 
 from cib.configuration import uses_dlm
 from cib.replica_messages import Outcome
+from cib.replication.write_batch import is_status_only
+from cib.requests import Request
 from cib.typed_views.change_events import AttributeChanged, classify
 from crmd.dc.abort_reasons import abort_for
 from crmd.dc.action_execution import PATIENCE_TIMER, Execution
@@ -406,6 +408,11 @@ class DcTerm:
         """
         if nodes and not self._cib.options().stonith_enabled:
             self.coordinator.execution.abort(f"waiting for the resources on {', '.join(nodes)} to stop", now)
+
+    def on_change_requested(self, requests: tuple[Request, ...], state: State, now: Milliseconds) -> None:
+        """Retry an abandoned fencing of the peer, because a client's configuration change now waits for it."""
+        if self._unfenced_peer and state is State.IDLE and not is_status_only(requests):
+            self.coordinator.execution.abort(f"a change waits for the fencing of {self._unfenced_peer}", now)
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
         """Run the DC's next steps and serve the queued client requests, as far as the controller's state allows."""

@@ -19,6 +19,7 @@ from cib.replication.acknowledgement import is_write_quorum, vote_change_problem
 from cib.replication.background_validation import Tried
 from cib.replication.events import RoleChanged
 from cib.replication.replica_state import ReplicaSettings, ReplicaState
+from cib.requests import Request
 from cib.tree.elements import Attributes, attributes_of
 from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
@@ -122,7 +123,7 @@ class Batch:
                 document.undo_to(mark)
                 raise
             self._voters = listed
-        was_so = document.version == before and not forward.at_once and not is_status_only(forward)
+        was_so = document.version == before and not forward.at_once and not is_status_only(forward.requests)
         # The state that a no-op write found may not be durable yet, so it waits like the write that produced it.
         if was_so and self._role.unfenced_peer and not forward.force:
             document.undo_to(mark)
@@ -252,9 +253,9 @@ def skips_hold(forward: Forward, role: RoleChanged) -> bool:
     return bool(role.unfenced_peer) and (forward.force or forward.at_once)
 
 
-def is_status_only(forward: Forward) -> bool:
+def is_status_only(requests: tuple[Request, ...]) -> bool:
     """Return whether all requests of a write are addressed to the status section."""
-    return all(request.section == "status" or request.xpath.startswith("/cib/status/") for request in forward.requests)
+    return all(request.section == "status" or request.xpath.startswith("/cib/status/") for request in requests)
 
 
 def origin_of(forward: Forward) -> Origin | None:

@@ -166,7 +166,9 @@ class Sequencer:
             return []
         # The DC's own writes must not outlive its term. Configuration changes need no gathering here, because they are
         # grouped while an earlier change is being stored.
-        return self._gather(now) if is_status_only(forward) and not forward.at_once else [SetTimer(COMMIT_TIMER, now)]
+        if is_status_only(forward.requests) and not forward.at_once:
+            return self._gather(now)
+        return [SetTimer(COMMIT_TIMER, now)]
 
     def _gather(self, now: Milliseconds) -> list[Effect]:
         """Schedule a commit of the queued writes, to run after the events that are already waiting to be processed."""
@@ -200,7 +202,7 @@ class Sequencer:
             if self._must_wait(forward):
                 continue
             del self._queue[write]
-            cost += 1 if is_status_only(forward) else CONFIGURATION_COST
+            cost += 1 if is_status_only(forward.requests) else CONFIGURATION_COST
             if self._is_large(forward):
                 effects += self._publish(batch, now)
                 effects.append(self._begin_trying(forward))
@@ -247,7 +249,7 @@ class Sequencer:
 
         Configuration writes keep their order. Status updates never wait, because recovery depends on operation results.
         """
-        if forward.at_once or is_status_only(forward):
+        if forward.at_once or is_status_only(forward.requests):
             return False
         return self._grouping or self._examination is not None
 
@@ -266,7 +268,7 @@ class Sequencer:
 
     def _is_large(self, forward: Forward) -> bool:
         """Return whether a write is so large that it must be applied in the background, not only validated there."""
-        if forward.at_once or is_status_only(forward) or forward.id == self._untried:
+        if forward.at_once or is_status_only(forward.requests) or forward.id == self._untried:
             return False
         size = sum(len(request.xml) for request in forward.requests)
         return size >= self._settings.try_from and self._holding.document.is_regular
