@@ -13,7 +13,7 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.change.operation import ChangeRejected, make_change
 from manage.cib_backend import Backend
-from manage.configuration.commit import Conflict
+from manage.configuration.merge_documents import Conflict
 from manage.configuration.precommit_checks import CheckPolicy
 from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback

@@ -20,8 +20,9 @@ from crmsh.tools.resource_agent_actions import run_agent_action
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
+from manage.actions.action_error import ActionError
 from manage.actions.constraint_listing import add_listing, listing
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
 from manage.actions.resource_restart import Recovered, RestartProgress, require_active_nodes, restart, restart_on
 from manage.agents.manual_operations import operation_of

@@ -10,8 +10,9 @@ from crmd.messages import Done
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
+from manage.actions.action_error import ActionError
 from manage.actions.cleanup_targets import clean_up, known_node, resources_in_status
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.edit_configuration import read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
 from manage.cib_backend import Backend
 from manage.configuration.working_copy import WorkingCopy

@@ -9,7 +9,8 @@ from cib.tree.xml import children, descendants
 from crmsh.invocation.terminal_messages import write_message
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.move_and_ban import intending_move
 from manage.actions.move_constraints import ban, clear, lifetime_end, node_of, parent_scope_notice, prefer
 from manage.actions.resource_parameters import find_resource_for_tool

@@ -9,7 +9,8 @@ from cib.document import Document
 from cib.tree.xml import Element, children, descendants, parent_of, without_status
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import (
     SET_TAGS,
     Written,

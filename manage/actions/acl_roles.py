@@ -9,7 +9,7 @@ from __future__ import annotations
 from cib.access.acls import Subject, permissions_of
 from cib.document import Document
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import AclTarget, Permission, Role

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.resource_parameters import delete_parameter, find_resource, set_parameter
 from manage.configuration.dotted_attribute_paths import has_interval
 from manage.configuration.working_copy import WorkingCopy

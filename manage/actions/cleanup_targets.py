@@ -11,7 +11,8 @@ from cib.values.attribute_names import PROMOTION_SCORE, FailureName, base_name
 from crmd.client import ClientError
 from crmd.messages import Done
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import delete_node_status, node_element, remove_node
 from manage.actions.resource_parameters import find_resource
 from manage.cib_backend import Backend

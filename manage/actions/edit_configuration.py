@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from ipc import exit_codes
-from manage.actions.action_error import ActionError as ActionError
+from manage.actions.action_error import ActionError
 from manage.change.operation import ATTEMPTS, AcceptingRemovals, make_change
 from manage.cib_backend import Backend, read_cib
-from manage.configuration.commit import Conflict
+from manage.configuration.merge_documents import Conflict
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import AttributeSet, Pair, Properties
 

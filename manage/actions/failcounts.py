@@ -9,7 +9,8 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import read_copy
 from manage.actions.nodes import change_attribute, node_element
 from manage.cib_backend import Backend, BackendError
 from manage.common.error_conversion import client_errors_as

@@ -9,7 +9,7 @@ from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
 from ipc import exit_codes
 from ipc.system.waiting import wait_for
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.cib_backend import Backend
 from manage.common.error_conversion import client_errors_as
 from stonith.device import FenceAction

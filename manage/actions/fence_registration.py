@@ -13,7 +13,8 @@ from cib.tree.xml import Element, new_element
 from cib.values.attribute_names import attribute_id
 from cib.values.scalars import leading_integer
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit
 from manage.cib_backend import Backend
 from manage.configuration.agents_check import SHORT_TIMEOUT, check_agents
 from manage.configuration.precommit_checks import problems

@@ -7,7 +7,7 @@ from msgspec import Struct
 from cib.values.attribute_names import promotion_score_name
 from cib.values.scalars import is_false
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.move_constraints import checked_node
 from manage.actions.resource_parameters import find_resource
 from manage.cib_backend import Backend

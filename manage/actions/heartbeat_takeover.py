@@ -13,7 +13,7 @@ from msgspec import Struct
 from cib.tree.xml import Element, children
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_signed_number
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.move_constraints import prefer
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.model import ClusterStatus

@@ -9,7 +9,7 @@ from msgspec import Struct
 from cib.document import Document
 from cib.tree.xml import Element
 from ipc.change_intent import intending
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.move_constraints import (
     ban,
     checked_node,

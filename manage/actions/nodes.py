@@ -12,7 +12,8 @@ from cib.status import delete_foreign_attribute, set_transient_attribute
 from cib.tree.xml import Element, children, descendants, new_element, to_line
 from cib.values.attribute_names import REMOVAL
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.cib_backend import Backend, BackendError
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.error_conversion import client_errors_as

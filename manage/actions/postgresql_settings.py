@@ -5,7 +5,7 @@ from __future__ import annotations
 from cib.tree.xml import Element
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.resource_parameters import get_parameter
 from ocf.postgres.config_text import merge_settings
 

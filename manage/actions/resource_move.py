@@ -9,7 +9,8 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, clone
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit
 from manage.actions.move_and_ban import CLEAR_COMMAND, Constrained, intending_move, move
 from manage.actions.move_constraints import clear_preferences, lift_ban, move_constraints_of, prefer
 from manage.actions.wait_idle import PendingActions

@@ -10,7 +10,8 @@ from msgspec import Struct
 
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import read_copy
 from manage.actions.resource_parameters import find_resource
 from manage.actions.wait_idle import wait_until_idle
 from manage.agents.manual_operations import operation_on

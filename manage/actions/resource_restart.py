@@ -8,7 +8,8 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from ipc.change_intent import intending
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.move_constraints import ban_for_restart, lift_ban, move_constraints_of
 from manage.actions.resource_parameters import (
     find_resource,

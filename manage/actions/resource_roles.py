@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.resource_parameters import find_resource, get_parameter, set_meta_of
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import Remedy, remedy

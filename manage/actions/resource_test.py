@@ -18,7 +18,8 @@ from cib.requests import Request
 from cib.tree.xml import to_line
 from ipc import exit_codes
 from lrmd.messages import OcfExit
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.run_on_nodes import NodeResult, run_on
 from manage.actions.wait_idle import wait_until_idle
 from manage.agents.manual_operations import operation_of, primitive_of

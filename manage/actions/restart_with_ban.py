@@ -7,7 +7,8 @@ from collections.abc import Callable, Sequence
 
 from cib.tree.xml import children
 from ipc.change_intent import intending
-from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit
 from manage.actions.resource_parameters import find_resource
 from manage.actions.resource_roles import find_unmanaged
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle

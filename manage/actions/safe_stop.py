@@ -6,7 +6,7 @@ from cib.configuration import bundle_parts, primitives_within, remote_nodes
 from cib.document import Document
 from cib.values.attribute_names import base_name
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.resource_roles import find_unmanaged
 from manage.cib_backend import Backend
 from manage.configuration.working_copy import WorkingCopy

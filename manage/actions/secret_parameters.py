@@ -14,7 +14,8 @@ from msgspec.structs import replace
 
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
-from manage.actions.edit_configuration import ActionError, edit, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from manage.actions.secrets import Delivery, Secret, other_nodes
 from manage.cib_backend import Backend

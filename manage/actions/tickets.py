@@ -9,8 +9,8 @@ from cib.requests import Request
 from cib.tree.xml import Element, is_attribute_name
 from cib.values.ticket_leases import EXPIRES, LEASE
 from ipc import exit_codes
+from manage.actions.action_error import ActionError
 from manage.actions.booth_leases import is_lease
-from manage.actions.edit_configuration import ActionError
 from manage.cib_backend import Backend, BackendError
 from manage.tickets import TicketAttributes, change, removal, states, tickets
 

@@ -12,15 +12,14 @@ from cib.tree.elements import Tree
 from cib.tree.xml import Element, clone, descendants, parse_xml, to_canonical, to_line, without_status
 from ipc import exit_codes
 from ipc.change_intent import intending, new_change_id
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.move_and_ban import move, origin_of
 from manage.actions.move_constraints import move_constraints_of, node_of
 from manage.actions.resource_move import check_move, move_and_wait
 from manage.change.operation import Dialogue, make_change
 from manage.cib_backend import Backend, read_cib
-from manage.configuration.commit import Conflict, rebased
 from manage.configuration.masked_secrets import owner_of, unmask_all
-from manage.configuration.merge_documents import MergeConflict, merged
+from manage.configuration.merge_documents import Conflict, MergeConflict, merged, rebased
 from manage.configuration.precommit_checks import CheckPolicy
 from manage.configuration.recorded_changes import RecordedChange, reversed_change
 from manage.configuration.sections import configuration_in, section_for

@@ -12,7 +12,7 @@ from ipc.tool_error import Failure
 from manage.actions.resource_parameters import resources_named
 from manage.actions.safe_stop import with_parts
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.commit import touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import RESOURCES, configuration_in
 from manage.configuration.working_copy import WorkingCopy

@@ -23,8 +23,9 @@ from manage.change.review import Review
 from manage.change.stopping import without_temporary_stops
 from manage.cib_backend import Backend, read_cib
 from manage.configuration.apply_plan import declared_differences, plan_apply
-from manage.configuration.commit import Conflict, touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.declared_file import DeclaredFile
+from manage.configuration.merge_documents import Conflict
 from manage.configuration.recorded_changes import RecordedChange
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy

@@ -13,7 +13,7 @@ from ipc.tool_error import Failure
 from manage.change.review import Review
 from manage.change.writing import try_write, write
 from manage.cib_backend import Backend, BackendError, read_cib
-from manage.configuration.commit import rebased
+from manage.configuration.merge_documents import rebased
 from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:

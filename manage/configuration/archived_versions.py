@@ -25,7 +25,7 @@ from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.error_conversion import client_errors_as
-from manage.configuration.commit import touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.load_files import load_xml
 from manage.configuration.recorded_changes import RecordedChange, last_change
 from manage.configuration.sections import configuration_in

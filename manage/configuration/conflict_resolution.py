@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from cib.document import Document
 from cib.tree.xml import Element, clone, new_element, parent_of, tag_of
-from manage.configuration.commit import own_text
+from manage.configuration.changed_objects import own_text
 from manage.configuration.merge_documents import Key, MergeConflict, merged, put_object, top_objects
 from manage.configuration.sections import CONTAINERS, configuration_in, kind_of, object_id, objects_in
 from manage.configuration.three_way_merge import MergeSide

@@ -24,7 +24,7 @@ from ipc.status_notices import CIB_EDIT
 from ipc.tool_error import Failure
 from manage import controller_connection
 from manage.cib_backend import Backend
-from manage.configuration.commit import touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
 

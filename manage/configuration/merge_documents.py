@@ -11,6 +11,8 @@ from cib.document import Document
 from cib.patches.diff import Touched
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, clone, descendants, to_canonical, to_line
+from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.configuration.comments import copy_comments_above
 from manage.configuration.object_sort_order import arrange, key_of, keys_of
 from manage.configuration.sections import RESOURCES, configuration_in, section_for
@@ -45,6 +47,26 @@ class MergeConflict(Struct, frozen=True):
         except ConflictingEdits:
             return merge_three_way(self.was, self.theirs, self.yours, winner=winner)
         return self.theirs if winner == "theirs" else self.yours  # The conflict involves another object.
+
+
+class Conflict(Failure):
+    """Another writer changed the same objects after the working copy was read. `objects` names them."""
+
+    def __init__(self, objects: list[str]) -> None:
+        text = f"conflicting changes were committed while you were editing: {', '.join(objects)}"
+        super().__init__(exit_codes.TRY_AGAIN, text)
+        self.objects = objects
+
+
+def rebased(copy: WorkingCopy, current: Element) -> Document:
+    """Apply the working copy's edits on top of the current CIB, and return the resulting document.
+
+    The document's change journal records the edits. Raises Conflict if another writer changed the same objects.
+    """
+    document, clashes = merged(copy, current)
+    if clashes:
+        raise Conflict([clash.name for clash in clashes])
+    return document
 
 
 def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[MergeConflict]]:

@@ -11,7 +11,7 @@ from cib.tree.xml import Element, parse_xml, to_canonical, to_line
 from ipc import exit_codes
 from ipc.change_intent import Intent, common_intent
 from ipc.tool_error import Failure
-from manage.configuration.commit import Conflict, rebased
+from manage.configuration.merge_documents import Conflict, rebased
 from manage.configuration.sections import configuration_in
 from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy

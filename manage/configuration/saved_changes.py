@@ -22,7 +22,7 @@ from ipc.files.permissions import make_directory
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.atomic_files import write_atomically
-from manage.configuration.commit import touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.masked_secrets import owner_of
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy

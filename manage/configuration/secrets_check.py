@@ -13,7 +13,7 @@ from ipc.access.secret_files import MARK, NoSecret, secret_path
 from ipc.files.node_directories import NodeDirectories
 from manage import controller_connection
 from manage.cib_backend import Backend
-from manage.configuration.commit import short_list
+from manage.configuration.changed_objects import short_list
 from manage.configuration.sections import configuration_in, primitives
 from manage.configuration.working_copy import WorkingCopy
 

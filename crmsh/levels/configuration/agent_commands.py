@@ -17,7 +17,7 @@ from manage.agents.manual_operations import UNNAMED, format_operation_result, op
 from manage.agents.ocf_conformance import check_conformance
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import named_values
-from manage.configuration.commit import touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.sections import RESOURCES
 from manage.language.agent_names import find_agent
 from manage.language.parsed_objects import AgentSpec

@@ -12,7 +12,7 @@ from crmsh.levels.framework.confirmations import is_attended
 from ipc.files.node_directories import NodeDirectories
 from manage.change.review import Review
 from manage.configuration.archived_versions import author_of_change
-from manage.configuration.commit import short_list, touched_names
+from manage.configuration.changed_objects import short_list, touched_names
 from manage.configuration.conflict_resolution import ObjectConflict, conflicts_of, rebase
 from manage.configuration.show import text_of
 from manage.configuration.three_way_merge import MergeSide

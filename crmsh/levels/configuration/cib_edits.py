@@ -6,7 +6,7 @@ import shlex
 
 from crmsh.levels.configuration.configure_commit import commit_prepared
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from manage.configuration.commit import short_list
+from manage.configuration.changed_objects import short_list
 from manage.configuration.live_edits import omitted_attributes, pending_edit
 
 

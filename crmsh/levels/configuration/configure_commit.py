@@ -21,7 +21,8 @@ from manage.change.operation import ChangeRejected, Dialogue, make_change, revie
 from manage.change.review import Review
 from manage.cib_backend import Backend, BackendError
 from manage.configuration.agents_check import check_agent
-from manage.configuration.commit import Conflict, short_list, touched_names
+from manage.configuration.changed_objects import short_list, touched_names
+from manage.configuration.merge_documents import Conflict
 from manage.configuration.precommit_checks import CheckPolicy, check_configuration
 from manage.configuration.values_check import check_primitive
 from manage.configuration.working_copy import WorkingCopy

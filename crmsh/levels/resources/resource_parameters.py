@@ -10,7 +10,8 @@ from crmsh.levels.framework.command_progress import name_interruptions
 from crmsh.levels.framework.json_documents import Value
 from crmsh.levels.framework.stray_arguments import reject_stray
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import read_copy
 from manage.actions.postgresql_settings import merged_settings
 from manage.actions.resource_parameters import (
     Written,

@@ -5,7 +5,8 @@ from __future__ import annotations
 from functools import partial
 
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError, read_copy, set_property
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import read_copy, set_property
 from manage.actions.fence_device_checks import check_all_devices
 from manage.actions.tickets import change_ticket
 from manage.cib_backend import Backend

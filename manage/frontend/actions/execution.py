@@ -19,7 +19,7 @@ from manage.actions.resource_move import MoveUndone
 from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.commit import touched_names
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.recorded_changes import RecordedChange, leading_intent
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.goals import Goal, Wanted

@@ -7,7 +7,8 @@ from functools import partial
 
 from cib.document import Document
 from crmd.client import Client
-from manage.actions.edit_configuration import ActionError, read_copy
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import read_copy
 from manage.actions.fence_node import fence_now
 from manage.actions.nodes import change_attribute, end_standby, node_element, set_maintenance
 from manage.actions.wait_idle import wait_until_idle

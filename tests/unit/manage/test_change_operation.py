@@ -12,7 +12,7 @@ from manage.actions.edit_configuration import edit, read_copy
 from manage.change.operation import AcceptingRemovals, ChangeRejected, Dialogue, make_change
 from manage.change.raw_requests import apply_requests
 from manage.cib_backend import FileBackend
-from manage.configuration.commit import Conflict
+from manage.configuration.merge_documents import Conflict
 from manage.configuration.precommit_checks import CheckPolicy
 from manage.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.configuration.test_apply import CLUSTER

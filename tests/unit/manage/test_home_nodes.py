@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.heartbeat_takeover import Share, give_away, held, take_over
 from manage.configuration.working_copy import WorkingCopy
 

@@ -9,7 +9,7 @@ import pytest
 
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.edit_configuration import ActionError
+from manage.actions.action_error import ActionError
 from manage.actions.resource_restart import RestartProgress, RestartStep, restart
 from manage.cib_backend import FileBackend
 from manage.common.suggested_fix import Remedy, remedy

@@ -15,7 +15,7 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
 from manage.cib_backend import FileBackend
-from manage.configuration.commit import Conflict, rebased
+from manage.configuration.merge_documents import Conflict, rebased
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -15,7 +15,8 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.tools import crm_resource
-from manage.actions.edit_configuration import ActionError, edit
+from manage.actions.action_error import ActionError
+from manage.actions.edit_configuration import edit
 from manage.actions.move_and_ban import ban_from_node, move
 from manage.actions.move_constraints import lifetime_end
 from manage.actions.resource_move import check_move

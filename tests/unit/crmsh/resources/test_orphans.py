@@ -10,8 +10,8 @@ from crmd.client import ClientError
 from crmd.messages import Done
 from crmsh.tools import crm_node, crm_resource
 from ipc import exit_codes
+from manage.actions.action_error import ActionError
 from manage.actions.cleanup_targets import check_resource, clean_up, cleanup_scope
-from manage.actions.edit_configuration import ActionError
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.health import findings
 from manage.status.model import FencingView

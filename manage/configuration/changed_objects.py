@@ -1,36 +1,12 @@
-"""Finds the objects that a working copy changes, and applies its changes to a later CIB."""
+"""Finds the configuration objects that a working copy changes."""
 
 from __future__ import annotations
 
-from cib.document import Document
 from cib.tree.xml import Element, children, clone, to_canonical
-from ipc import exit_codes
-from ipc.tool_error import Failure
-from manage.configuration.merge_documents import merged
 from manage.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
 from manage.configuration.working_copy import WorkingCopy
 
 _NAMES_SHOWN = 6
-
-
-class Conflict(Failure):
-    """Another writer changed the same objects after the working copy was read. `objects` names them."""
-
-    def __init__(self, objects: list[str]) -> None:
-        text = f"conflicting changes were committed while you were editing: {', '.join(objects)}"
-        super().__init__(exit_codes.TRY_AGAIN, text)
-        self.objects = objects
-
-
-def rebased(copy: WorkingCopy, current: Element) -> Document:
-    """Apply the working copy's edits on top of the current CIB, and return the resulting document.
-
-    The document's change journal records the edits. Raises Conflict if another writer changed the same objects.
-    """
-    document, clashes = merged(copy, current)
-    if clashes:
-        raise Conflict([clash.name for clash in clashes])
-    return document
 
 
 def touched_names(copy: WorkingCopy) -> list[str]:
