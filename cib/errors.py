@@ -118,12 +118,12 @@ class PeerNotFencedError(NoQuorumError):
         super().__init__(f"cannot change the configuration: {unfenced_peer_advice(peer)}")
 
 
-def unfenced_peer_advice(peer: str) -> str:
+def unfenced_peer_advice(node: str) -> str:
     """Return why a lone node acknowledges no configuration change, and what the administrator can do."""
     return (
-        f"{peer} is unreachable and has not been fenced, so it could continue without the change. Wait until {peer} "
+        f"{node} is unreachable and has not been fenced, so it could continue without the change. Wait until {node} "
         "is fenced or back. To repair a fence device, force the change with 'crm -F' or 'cibadmin --force'. Only if "
-        f"you have verified that {peer} is powered off, run 'stonith_admin --confirm={peer}'"
+        f"you have verified that {node} is powered off, run 'stonith_admin --confirm={node}'"
     )
 
 

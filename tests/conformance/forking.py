@@ -31,7 +31,7 @@ os._exit((link.recv(1) or b"\\xff")[0])
 """
 _LENGTH_BYTES = 4
 _PRELOADED = (
-    "cib.operations", "cib.patches.diff", "manage.configuration.commit", "manage.configuration.verify",
+    "cib.operations", "cib.patches.diff", "manage.change.operation", "manage.configuration.verify",
     "crmsh.tools.crm_simulate", "manage.language.parse", "crmsh.levels.configuration.configure",
     "manage.simulation.input_cib",
     "manage.status.reader", "manage.status.text",
