@@ -133,14 +133,28 @@ def _order(members: set[Key], old: list[Key], theirs: list[Key], yours: list[Key
     def start_order(keys: list[Key]) -> list[Key]:
         return [key for key in dict.fromkeys(keys) if key in members]
 
+    from_yours = _with_members(yours, theirs, members)
+    from_theirs = _with_members(theirs, yours, members)
     if theirs == old:
-        return yours
+        return from_yours
     if start_order(yours) != start_order(old):
         if start_order(theirs) == start_order(old):
-            return yours + theirs
+            return from_yours + theirs
         if not winner and start_order(yours + theirs) != start_order(theirs + yours):
             raise ConflictingEdits
-    return yours + theirs if winner == "yours" and yours != old else theirs + yours
+    return from_yours + theirs if winner == "yours" and yours != old else from_theirs + yours
+
+
+def _with_members(order: list[Key], other: list[Key], members: set[Key]) -> list[Key]:
+    """Return `order` with the members that only `other` has, each before the member that follows it there."""
+    result = list(order)
+    place = len(result)
+    for key in reversed([each for each in other if each in members]):
+        if key in result:
+            place = result.index(key)
+        else:
+            result.insert(place, key)
+    return result
 
 
 def _by_key(element: Element) -> dict[Key, Element]:

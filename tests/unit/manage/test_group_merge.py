@@ -37,3 +37,16 @@ def test_independent_changes_are_merged(theirs: str, yours: str, members: str, a
 def test_different_start_orders_conflict(theirs: str, yours: str) -> None:
     with pytest.raises(ConflictingEdits):
         merge_three_way(group("a b"), group(theirs), group(yours))
+
+
+def test_a_member_whose_deletion_loses_a_conflict_keeps_its_place() -> None:
+    theirs = group("storage server address")
+    theirs[0].set("description", "changed")
+    merged = merge_three_way(group("storage server address"), theirs, group("server address"), winner="theirs")
+    assert [each.get("id") for each in merged] == ["storage", "server", "address"]
+
+
+@pytest.mark.parametrize("winner", ["theirs", "yours"])
+def test_a_new_member_keeps_its_place_whichever_side_wins(winner: str) -> None:
+    merged = merge_three_way(group("a b"), group("storage a b"), group("a d b"), winner=winner)
+    assert [each.get("id") for each in merged] == ["storage", "a", "d", "b"]
