@@ -23,7 +23,10 @@ from pengine.graph import CRM_EVENT
 from pengine.local_timezone import process_zone
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.events import Change
+from pengine.transition.removed_resource_orderings import is_due
 from pengine.unpack import unpack_once
+from pengine.working_set.action_creation import newest_action
+from pengine.working_set.cluster_model import Cluster
 
 
 class Decision(Struct, frozen=True):
@@ -182,7 +185,8 @@ def _decision_of(outcome: Outcome) -> Decision:
     actions = [action for synapse in outcome.graph.synapses for action in synapse.actions]
     leaving = (action.node_name or "?" for action in actions if action.task == "do_shutdown")
     steps = [PlannedStep("shut down", node, f"shut down {node}", "") for node in leaving]
-    steps += planned_steps(summarize(outcome.cluster))
+    for step in planned_steps(summarize(outcome.cluster)):
+        steps += [*_other_stops(step, outcome.cluster), step]
     probes = (each for each in actions if each.task_key.endswith("_monitor_0"))
     probed = frozenset(base_name(each.resource.id) for each in probes if each.resource)
     return Decision(steps, probed, outcome.notes, not probed and _only_restarts(outcome, steps))
@@ -199,6 +203,18 @@ def _only_restarts(outcome: Outcome, steps: list[PlannedStep]) -> bool:
     actions = (action for synapse in outcome.graph.synapses for action in synapse.actions)
     is_plain = all(action.kind != CRM_EVENT and action.task != "delete" for action in actions)
     return is_plain and bool(steps) and all(step.is_in_place for step in steps)
+
+
+def _other_stops(step: PlannedStep, cluster: Cluster) -> Iterator[PlannedStep]:
+    """Yield the stops of a resource that is active on several nodes. The step for its recovery names only one."""
+    resource = cluster.by_id.get(step.subject)
+    if resource is None or step.action not in ("restart", "move", "recover"):
+        return
+    for node in resource.found.running_on:
+        stop = newest_action(resource, "stop", node)
+        if node.name != step.origin and stop is not None and is_due(stop):
+            text = f"stop {step.subject} on {node.name}"
+            yield PlannedStep("stop", step.subject, text, f"{step.subject} is stopped on {node.name}", origin=node.name)
 
 
 def _combined(found: list[Decision]) -> list[PlannedStep]:

@@ -200,3 +200,10 @@ def test_commit_force_in_an_atomic_script_forces_only_the_changes_before_it(clus
     session = ShellSession(cluster, atomic=True, path=[LEVEL])
     run_atomically(session, ["configure", *lines])
     assert (not session.failed, cluster.read() != before) == (is_committed, is_committed)
+
+
+def test_the_preview_names_every_node_on_which_a_former_clone_stops(cluster):
+    cluster.other_client("configure clone others other")
+    cluster.wait_idle(0)
+    review = make_change(cluster, cluster.without("others"), CHECKS)
+    assert sorted(step.origin for step in review.effects.interruptions) == ["n1", "n2"]
