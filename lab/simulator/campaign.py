@@ -26,7 +26,7 @@ from lab.simulator.scenario import COMBINED
 ROOT = Path(__file__).parents[2]
 FILE = ROOT / "tests/simulation/campaign.json"
 GOAL = 100_000
-PACKAGES = ("cib", "crmd", "heartbeat", "ipc", "lab/simulator", "lrmd", "pengine", "remoted", "stonith")
+PACKAGES = ("cib", "crmd", "heartbeat", "ipc", "lab/simulator", "lrmd", "ocf/postgres", "pengine", "remoted", "stonith")
 BATCH = 12
 """The number of seeds per process between two saves of the campaign file."""
 COVERED = {
