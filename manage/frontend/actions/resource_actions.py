@@ -180,6 +180,7 @@ KINDS = {
         "Delete {}",
         "crm -F configure delete",
         _delete,
-        damage="{} will be stopped on all nodes and deleted, together with all constraints that refer to it.",
+        damage="{} will be deleted. A primitive or bundle is stopped first, and its constraints are deleted too. "
+        "The members of a group or clone are kept, and are not stopped.",
     ),
 }
