@@ -8,17 +8,20 @@ from __future__ import annotations
 
 import os
 import shlex
+from contextlib import suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.requests import Request
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
+from ipc.change_intent import intending
 from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from manage.actions.secrets import Delivery, Secret, other_nodes
-from manage.cib_backend import Backend
+from manage.cib_backend import Backend, BackendError
 from manage.configuration.secrets_check import stored_parameters
 from manage.configuration.working_copy import WorkingCopy
 
@@ -53,9 +56,18 @@ def set_secret(backend: Backend, secret: Secret, value: str, *, force: bool) -> 
     _require_own_parameter(backend, secret)
     stored = store_secret(backend, secret, value)
     if value_in_cib(backend, secret) == MARK:
+        if stored.is_changed and backend.live and not backend.is_dry_run:
+            _record_replacement(backend, secret, force)
         return stored
     _write(backend, secret, MARK, force)
     return replace(stored, is_changed=True)
+
+
+def _record_replacement(backend: Backend, secret: Secret, force: bool) -> None:
+    """Add a new value of a secret to the history, so that `undo` does not revert the change before it."""
+    # The value is already stored, and must stay usable without quorum.
+    with intending(f"replaced the secret {secret.name} of {secret.resource}"), suppress(BackendError):
+        backend.apply([Request("bump")], force)
 
 
 def stash_secret(backend: Backend, secret: Secret, *, force: bool) -> StoredSecret:

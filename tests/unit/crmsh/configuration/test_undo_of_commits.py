@@ -9,8 +9,10 @@ from cib.document import Document
 from cib.replication.events import Persist
 from cib.replication.version_history import extend
 from cib.store import Store
-from ipc.change_intent import AUTOMATIC, Intent
+from ipc.change_intent import AUTOMATIC, Intent, current_intent
 from ipc.files.node_directories import STATE_VARIABLE
+from manage.actions.secret_parameters import set_secret
+from manage.actions.secrets import Secret
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -178,3 +180,11 @@ def test_the_undo_of_a_creation_does_not_remove_a_running_resource_without_conse
     cluster.record(TWO_NODES.replace('<primitive id="web"', '<primitive id="former"'))
     cluster.record(TWO_NODES, (BOB,))
     assert "web is running but not in the new configuration" in refused(cluster)
+
+
+def test_undo_after_a_new_value_of_a_secret_does_not_revert_the_change_before_it(cluster, monkeypatch):
+    cluster.change('value="192.0.2.21"', 'value="lrm://"', BOB)
+    monkeypatch.setattr("manage.actions.secret_parameters.other_nodes", lambda backend: [])
+    monkeypatch.setattr(cluster, "apply", lambda *_: cluster.record(cluster.file.read_text(), (current_intent(),)))
+    set_secret(cluster, Secret("vip", "ip"), "192.0.2.22", force=False)
+    assert "'replaced the secret ip of vip' has no remaining effect" in refused(cluster)
