@@ -186,7 +186,7 @@ def _stopped_or_blocked(resource: ResourceView) -> Iterator[tuple[str, bool]]:
             continue
         if primitive.blocked:
             yield primitive.id, True
-        elif not primitive.disabled and not primitive.nodes and not primitive.pending:
+        elif not (primitive.disabled or primitive.orphaned or primitive.nodes or primitive.pending):
             yield primitive.id, False
 
 
