@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cached_property
 
+from msgspec.structs import replace
+
 from cib.configuration import fencing_devices
 from cib.document import Document
 from cib.tree.xml import Element
@@ -96,6 +98,10 @@ class PredictedEffects:
         if not is_lost:
             return []
         lost = self.states_after.lost_since(self.states_before)
+        # An agent sets its promotion score only after the start, so whatever needs that promotion may still come up.
+        started = {base_name(step.subject) for step in self.steps if step.action == "start" and not step.blocked}
+        if lost and any(map(self.states_after.is_unpromoted, started)):
+            lost = [replace(each, pending=True) for each in lost]
         return [each for each in lost if each.resource not in self._fence_devices]
 
     @cached_property

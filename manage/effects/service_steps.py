@@ -32,7 +32,8 @@ class AffectedService(Struct, frozen=True):
             text if names == [self.name] else f"{text} ({', '.join(dict.fromkeys(names))})"
             for text, names in members.items()
         ]
-        return "; ".join([*texts, *(f"stays down: {each.reason}" for each in self.down[:1])])
+        texts += (f"{'may stay' if each.pending else 'stays'} down: {each.reason}" for each in self.down[:1])
+        return "; ".join(texts)
 
 
 def group_by_service(

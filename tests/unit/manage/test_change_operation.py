@@ -11,10 +11,14 @@ from ipc.tool_error import Failure
 from manage.actions.edit_configuration import edit, read_copy
 from manage.change.operation import AcceptingRemovals, ChangeRejected, Dialogue, make_change
 from manage.change.raw_requests import apply_requests
+from manage.change.review import Review
 from manage.cib_backend import FileBackend
 from manage.configuration.merge_documents import Conflict
 from manage.configuration.precommit_checks import CheckPolicy
+from manage.effects.preview_lines import preview_lines
 from manage.simulation.cluster_plan import ClusterPlan
+from manage.status.reader import read_status
+from manage.status.stopped_resources import names_to_explain
 from tests.unit.crmsh.configuration.test_apply import CLUSTER
 from tests.unit.crmsh.shell import run
 
@@ -207,3 +211,25 @@ def test_the_preview_names_every_node_on_which_a_former_clone_stops(cluster):
     cluster.wait_idle(0)
     review = make_change(cluster, cluster.without("others"), CHECKS)
     assert sorted(step.origin for step in review.effects.interruptions) == ["n1", "n2"]
+
+
+def test_a_renamed_clone_leaves_no_resource_that_should_run(cluster):
+    for line in ("configure clone others other", "resource stop others"):
+        cluster.other_client(line)
+        cluster.wait_idle(0)
+    cluster.other_client("configure rename other renamed")
+    assert names_to_explain(read_status(cluster.parsed())) == []
+
+
+def test_the_preview_does_not_rule_out_a_promotion_that_the_agent_has_yet_to_allow(cluster):
+    for line in (
+        "configure clone others other meta promotable=true",
+        "configure colocation with-primary inf: stack others:Promoted",
+        "node attribute n1 set master-other 10",
+    ):
+        cluster.other_client(line)
+    cluster.wait_idle(0)
+    change = read_copy(cluster)
+    change.rename("other", "renamed")
+    lines = [each.text for each in preview_lines(Review(change, cluster).effects) if each.kind == "down"]
+    assert [line.partition(":")[0] for line in lines] == ["storage may stay down", "server may stay down"]
