@@ -19,6 +19,7 @@ from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import resource_default_names, section_for
 from manage.configuration.temporary_marks import is_inherited
 from manage.configuration.value_owners import (
+    CERTIFICATE,
     PROPERTIES,
     Holder,
     OwnedValue,
@@ -86,10 +87,13 @@ class UndeclaredValues:
         """A message for each value in `ignored`."""
         return [f"{text} is not restored, because the cluster maintains this value" for text in self.ignored]
 
-    def keep_cluster_state(self) -> None:
-        """Replace the new configuration's copies of cluster and agent state with the current state."""
+    def keep_cluster_state(self, *, registers_nodes: bool = False) -> None:
+        """Replace the new configuration's copies of cluster and agent state with the current state.
+
+        With `registers_nodes`, a remote node that the current configuration lacks keeps its certificate.
+        """
         restore_records(self._document, stored_records(self._old))
-        self._update_outdated_values()
+        self._update_outdated_values(registers_nodes)
         present = {(each.key, each.value) for each in owned_values(self._new.root, self._old)}
         for each in self._values:
             if each.owner is Owner.CLUSTER and (each.key, each.value) not in present:
@@ -97,12 +101,13 @@ class UndeclaredValues:
                 self._copy(each, each.holder)
         self._keep_cluster_constraints()
 
-    def keep_for_load(self) -> None:
+    def keep_for_load(self, *, is_update: bool) -> None:
         """Preserve the values that the cluster maintains itself when `crm configure load` changes the configuration.
 
-        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`.
+        Settings that an administrator made, such as standby, are not preserved. They are listed in `lost`. An update
+        can add a remote node.
         """
-        self.keep_cluster_state()
+        self.keep_cluster_state(registers_nodes=is_update)
         for each, declared in [(each, self._declared(each.holder, each)) for each in self._values]:
             if each.owner is Owner.AUTOMATIC and declared is None:
                 self._copy(each, each.holder)
@@ -128,7 +133,7 @@ class UndeclaredValues:
         self._keep_cluster_constraints()
         self._keep_moves(discard=discard)
 
-    def _update_outdated_values(self) -> None:
+    def _update_outdated_values(self, registers_nodes: bool) -> None:
         """Update or remove the cluster's and agents' values that differ from the current ones.
 
         A configuration without resources is new or was erased, so it accepts the values that it lacks.
@@ -136,7 +141,10 @@ class UndeclaredValues:
         current = {(each.key, each.value) for each in self._values}
         of_cluster = {each.key: each for each in self._values if each.owner is Owner.CLUSTER}
         has_resources, current_ids = self._old.find("resources/*") is not None, ids_in(self._old)
+        known = holders_of(self._old)
         for each in list(owned_values(self._new.root, self._old)):
+            if registers_nodes and each.name == CERTIFICATE and each.holder not in known:
+                continue
             is_state = each.key in of_cluster or (each.owner is Owner.CLUSTER and has_resources)
             if is_state and (each.key, each.value) not in current:
                 self.ignored.append(_state_of(each, each.holder, self._obscure).text)

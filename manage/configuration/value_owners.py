@@ -51,7 +51,8 @@ _PROCEDURES = (DRILL, ROLLING_RESTART)
 """The marks of procedures that put a node in standby and end the standby themselves."""
 PROCEDURE_SETS = ("drill-", "rolling-")
 """The ID prefixes of the attribute sets that these procedures create and delete."""
-_CLUSTER_ATTRIBUTES = (*_PROCEDURES, LEFT_RUNNING, OTHER_MANAGER, "certificate", "pacekeeper-adopts")
+CERTIFICATE = "certificate"
+_CLUSTER_ATTRIBUTES = (*_PROCEDURES, LEFT_RUNNING, OTHER_MANAGER, CERTIFICATE, "pacekeeper-adopts")
 _MEASURING_AGENTS, _MEASURED = ("VirtualDomain", "Xen"), ("cpu", "hv_memory", "host_memory")
 _OPERATOR_META = ("target-role", "is-managed", "maintenance")
 _CLUSTER_CONSTRAINTS = ("cli-ban-rolling-", "drbd-fence-by-handler-")

@@ -54,7 +54,7 @@ def load(session: ShellSession, arguments: list[str]) -> None:
     else:
         _load_text(session, text, name, method)
     values = UndeclaredValues(before, copy)
-    values.keep_for_load()
+    values.keep_for_load(is_update=method == "update")
     session.print_notices()
     for warning in values.warnings:
         session.warning(warning)

@@ -450,3 +450,10 @@ def test_health_offers_the_defaults_and_wizards_then_inherit_them(site):
 
     assert "recovery policy" not in run(site.cib, "cluster health").out
     assert "meta" not in site.show("address")
+
+
+def test_load_update_registers_a_new_remote_node_but_keeps_the_certificate_of_a_known_one(site: Site) -> None:
+    for fingerprint in ("first", "second"):
+        site.file.write_text(f"node far:remote attributes certificate={fingerprint}\n")
+        site.crm(f"configure load update {site.file}")
+        assert 'value="first"' in site.show("xml far")
