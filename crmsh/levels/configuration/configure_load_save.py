@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from urllib.request import urlopen
 
@@ -18,6 +19,7 @@ from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.text_files import is_xml, piped, text_of
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.declared_file import DeclaredFile
 from manage.configuration.from_json import is_json
 from manage.configuration.load_files import (
@@ -165,10 +167,13 @@ def _apply_edited_text(session: ShellSession, arguments: list[str], text: str) -
 
 def save_rejected_changes(session: ShellSession, arguments: list[str]) -> None:
     """Save the changed objects to a file after a rejected commit, so that they survive the end of the session."""
-    if changed := changed_objects(session.copy):
-        session.info(
-            f"your changes are not lost: {save_masked(shown(session.copy, changed, obscure=()), session.obscured)}"
-        )
+    copy = session.copy
+    if changed := changed_objects(copy):
+        session.info(f"your changes are not lost: {save_masked(shown(copy, changed, obscure=()), session.obscured)}")
+        # On its own, the file would only take a deleted resource out of its group.
+        if deleted := [name for name in touched_names(copy) if not copy.find_all(name)]:
+            command = shlex.join(["crm", "configure", "delete", *deleted])
+            session.warning(f"the file does not delete objects. Before you load it, run '{command}'")
 
 
 def filter_objects(session: ShellSession, arguments: list[str]) -> None:

@@ -233,3 +233,10 @@ def test_the_preview_does_not_rule_out_a_promotion_that_the_agent_has_yet_to_all
     change.rename("other", "renamed")
     lines = [each.text for each in preview_lines(Review(change, cluster).effects) if each.kind == "down"]
     assert [line.partition(":")[0] for line in lines] == ["storage may stay down", "server may stay down"]
+
+
+def test_the_advice_after_a_rejected_deletion_includes_the_deletion(cluster, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(cluster.path.parent))
+    cluster.while_waiting = lambda: cluster.other_client("resource param storage set fake 2")
+    ran = run(cluster.path, "configure delete --force storage", backend=cluster)
+    assert "Before you load it, run 'crm configure delete storage'" in ran.err
