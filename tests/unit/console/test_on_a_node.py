@@ -53,9 +53,9 @@ def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path
             await browser.get(f"/enter/{here.people.new_login_code(int(time.time()))}")
             person = Person(browser)
             told = await says_soon(person, "The configuration was not checked")
-            assert "200 services stopped" in told
+            assert "170 more services stopped" in told
             await asyncio.to_thread(shell, node, "-w", "resource", "stop", "web_site")
-            assert "was not checked" in await says_soon(person, "201 services")
+            assert "was not checked" in await says_soon(person, "171 more services")
             told = await person.opens("/resources/idle199")
             assert "Load the full status" in told
             assert "primitive idle199" in told
