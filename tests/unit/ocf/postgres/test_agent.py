@@ -114,6 +114,7 @@ def test_commits_that_were_made_by_hand_outrank_the_standby_s_token(pair):
     a.pg_ctl("stop")
     shutil.rmtree(a.home / "run")  # a reboot
     pair.everywhere("start")
+    assert (a.data / "pacekeeper_unsupervised").exists()
     assert b.act("promote") == Exit.GENERIC
     pair.promote(a)
     assert a.sql("select count(*) from t") == "2"
