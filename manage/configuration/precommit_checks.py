@@ -10,9 +10,10 @@ from msgspec.structs import replace
 
 from cib.access.new_masks import MASKED
 from cib.checking.ignored_settings import check_ignored_settings
-from cib.configuration import voteless_nodes
+from cib.configuration import voteless_nodes, voters
 from cib.document import Document
 from cib.tree.xml import Element
+from cib.typed_views.status_view import node_states
 from cib.values.scalars import interval_ms_or
 from cib.values.validation_reports import Report
 from ipc.lazy_import import on_demand
@@ -73,8 +74,20 @@ def check_change(
 ) -> list[Report]:
     """Return the errors and warnings that a change introduces. Earlier errors are repeated as warnings."""
     reports = _tolerate_harmless(_check_resources(change, backend, policy, whole=False), interrupts_service)
+    if backend.live or policy.as_live or policy.agent_source is not None:
+        reports += _check_removed_nodes(change)
     reports = _with_loop_errors(problems(change, since_base=True, agents=reports), policy)
     return [each for each in reports if each not in policy.overridden]
+
+
+def _check_removed_nodes(change: WorkingCopy) -> Iterator[Report]:
+    """Yield an error for each online member that a change removes. The cluster could neither manage nor fence it."""
+    before = Document(change.base)
+    removed = set(voters(before)).difference(voters(change.document))
+    for state in node_states(before) if removed else ():
+        if state.uname in removed and state.in_ccm:
+            text = f"the node is online. To move its resources and remove it, run 'crm cluster remove {state.uname}'"
+            yield Report("node.online", "error", text, "node", state.uname)
 
 
 def _tolerate_harmless(reports: list[Report], interrupts_service: Callable[[], bool]) -> list[Report]:
