@@ -193,8 +193,7 @@ class _Operation:
         """Stop the removed resources, and return the rest of the change. Return None if another writer came first."""
         backend, change = self._backend, review.change
         try_write(backend, change, force=self._force)
-        stop = stopping.with_stopped(change.base, review.to_stop)
-        self._stop = stop  # An unconfirmed write may still have taken effect.
+        self._stop = stop = review.stop  # An unconfirmed write may still have taken effect.
         if stop.changed and not write(backend, stop, force=self._force, if_current=True):
             self._stop = None
             return None

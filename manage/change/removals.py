@@ -17,6 +17,7 @@ from manage.configuration.fencing_check import is_without_target
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
 from manage.simulation.transition_steps import PlannedStep
+from manage.status.model import ResourceView
 from manage.status.reader import read_status
 from manage.status.service_status import read_status_with_services
 
@@ -32,6 +33,8 @@ class Removals(Struct, frozen=True):
     """The resources that the cluster cannot stop, or whose state it does not know."""
     fence_devices: list[str] = []
     """The running fence devices that have a target. They need no stop, so fencing works until the change."""
+    released: list[str] = []
+    """The running resources among `unmanaged` that only a meta attribute protects, which their removal deletes."""
 
     @property
     def names(self) -> list[str]:
@@ -57,7 +60,7 @@ def _classify(document: Document, gone: set[str]) -> Removals:
     status = read_status_with_services(document)
     unknown = {name for each in status.services if each.state == "unknown" for name in each.resources}
     claimed = {each.primitive for each in claims(document) if not each.abandoned}
-    running, unmanaged, devices = dict[str, None](), dict[str, None](), dict[str, None]()
+    running, unmanaged, devices, released = (dict[str, None]() for _ in range(4))
     for top in status.resources:
         for view in (top, *top.primitives()):
             if (name := base_name(view.id)) not in gone:
@@ -75,7 +78,16 @@ def _classify(document: Document, gone: set[str]) -> Removals:
                 running[name] = None
             else:
                 unmanaged[name] = None
-    return Removals(list(running), [name for name in unmanaged if name not in running], list(devices))
+                if is_active and not status.summary.maintenance_mode and all(map(_can_be_stopped, parts)):
+                    released[name] = None
+    return Removals(list(running), [name for name in unmanaged if name not in running], list(devices), list(released))
+
+
+def _can_be_stopped(primitive: ResourceView) -> bool:
+    """Return whether the cluster could stop a primitive if its meta attributes allowed that."""
+    return not primitive.failed and all(
+        node.online and not (node.maintenance or node.unclean) for node in primitive.nodes
+    )
 
 
 def _distinct_instances(cib: Element) -> dict[str, tuple[str, bool]]:

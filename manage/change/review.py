@@ -79,17 +79,25 @@ class Review:
 
         A resource is omitted if the new configuration tells the cluster to leave it running, as maintenance mode does.
         """
-        running = self.removals.running if self.removals else []
+        running = [*self.removals.running, *self.removals.released] if self.removals else []
         if self._checks is not None and self._checks.stops_all_removed:
             return running
         return [name for name in running if name not in self._left_by_commit]
+
+    @cached_property
+    def stop(self) -> WorkingCopy:
+        """The change that stops the resources in `to_stop`."""
+        released = [name for name in self.to_stop if self.removals and name in self.removals.released]
+        return stopping.with_stopped(
+            self.change.base, self.to_stop, stopping.with_removed_parents(self.change, released)
+        )
 
     @cached_property
     def effects(self) -> PredictedEffects | None:
         """The cluster's predicted reaction, or None if the scheduler cannot use the configuration."""
         if not self.to_stop:
             return self._effects_of_commit
-        return self._predict(stopping.with_stopped(self.change.base, self.to_stop).cib, self.change.cib)
+        return self._predict(self.stop.cib, self.change.cib)
 
     @property
     def is_predicted(self) -> bool:

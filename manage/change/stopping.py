@@ -6,28 +6,55 @@ resources. A renamed resource could then run twice, and a file system could be u
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from itertools import product
+
 from cib.tree.xml import Element
 from manage.actions.move_constraints import MoveConstraint, leftovers, lift_ban
+from manage.actions.resource_parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily, temporary_stops
+from manage.configuration.changed_objects import touched_names
 from manage.configuration.resource_hierarchy import Nesting
+from manage.configuration.sections import RESOURCES, configuration_in
 from manage.configuration.working_copy import WorkingCopy
 
+_META = "meta_attributes"
+_MANAGED = {"is-managed": "true", "maintenance": "false"}
 
-def with_stopped(cib: Element, resources: list[str]) -> WorkingCopy:
-    """Return a working copy in which the resources are stopped temporarily."""
+
+def with_stopped(cib: Element, resources: list[str], unmanaged: Collection[str] = ()) -> WorkingCopy:
+    """Return a working copy in which the resources are stopped temporarily. Those in `unmanaged` become managed."""
     copy = WorkingCopy(cib, with_status=False)
     nesting = Nesting.of(copy.root)
     for name in resources:
         for each in dict.fromkeys((*nesting.primitives(name), name)):  # This preserves a bundled primitive's own role.
             stop_temporarily(copy, each, "apply")
+    for name, (attribute, value) in product(unmanaged, _MANAGED.items()):
+        set_parameter(copy, find_resource(copy, name), _META, attribute, value, join=True)
     return copy
 
 
+def with_removed_parents(change: WorkingCopy, names: Collection[str]) -> list[str]:
+    """Return the named resources, and the groups, clones and bundles around them that a change also removes."""
+    named = (each for each in configuration_in(change.base).iter(*RESOURCES) if each.get("id") in names)
+    parents = (parent.get("id", "") for each in named for parent in each.iterancestors(*RESOURCES))
+    return list(dict.fromkeys((*names, *(name for name in parents if change.find(name) is None))))
+
+
 def with_restored_roles(cib: Element, stop: WorkingCopy) -> WorkingCopy:
-    """Return a working copy of `cib` that ends the temporary stops that the change `stop` has set."""
+    """Return a working copy of `cib` that reverts the change `stop`, which `with_stopped` has returned."""
     earlier = {each.resource for each in temporary_stops(stop.base)}
     own = {each.resource for each in temporary_stops(stop.cib, ["apply"])} - earlier
     copy = WorkingCopy(cib, with_status=False)
+    original = WorkingCopy(stop.base, with_status=False)
+    for name, attribute in product(set(touched_names(stop)).intersection(stop.names(*RESOURCES)), _MANAGED):
+        element, former = copy.find(name), get_parameter(find_resource(original, name), _META, attribute)
+        if element is None or former == get_parameter(find_resource(stop, name), _META, attribute):
+            continue
+        if former is None:
+            delete_parameter(copy, element, _META, attribute)
+        else:
+            set_parameter(copy, element, _META, attribute, former)
     end_temporary_stops(copy, own, ["apply"])
     return copy
 

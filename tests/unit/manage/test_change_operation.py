@@ -240,3 +240,26 @@ def test_the_advice_after_a_rejected_deletion_includes_the_deletion(cluster, mon
     cluster.while_waiting = lambda: cluster.other_client("resource param storage set fake 2")
     ran = run(cluster.path, "configure delete --force storage", backend=cluster)
     assert "Before you load it, run 'crm configure delete storage'" in ran.err
+
+
+@pytest.mark.parametrize("line", ["resource unmanage stack", "resource maintenance stack on"])
+def test_unmanaged_resources_stop_in_order_because_their_removal_would_stop_them(cluster, line):
+    cluster.other_client(line)
+    before = cluster.resources()
+    ran = run(cluster.path, "configure delete --force storage server", backend=cluster)
+    assert (ran.failed, cluster.stopped_under) == (False, [(["server", "storage"], before)]), ran.err
+
+
+def test_storage_is_not_removed_under_an_unmanaged_server(cluster):
+    cluster.other_client("resource unmanage stack")
+    before = run(cluster.path, "configure show").out
+    ran = run(cluster.path, "configure delete --force storage", backend=cluster)
+    assert "storage did not stop" in ran.err
+    assert run(cluster.path, "configure show").out == before
+
+
+def test_an_online_node_cannot_be_deleted(cluster):
+    before = cluster.read()
+    ran = run(cluster.path, "configure delete n2", backend=cluster)
+    assert "run 'crm cluster remove n2'" in ran.err
+    assert cluster.read() == before
