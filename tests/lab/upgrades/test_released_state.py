@@ -59,7 +59,7 @@ def await_rest(lab: Lab, *running: str) -> None:
 def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
     """Check that both nodes have the stored state and logged no error. The new DC records its own version."""
     configured = re.sub(r"dc-version=\S+", f"dc-version={VERSION}", configured)
-    configured = configured.replace('token="******"', 'token="lrm://"')  # Release 1.2 masked this reference.
+    configured = re.sub(r'(token|passwd)="\*{6}"', r'\1="lrm://"', configured)  # Release 1.2 masked these references.
     for name, node in lab.nodes.items():
         assert said(lab, "crm configure show", name) == configured
         assert node.file(SECRET.format(secret_of)).read_text().strip() == "hidden-value"

@@ -47,7 +47,7 @@ def test_the_rest_api_examples_run_unchanged(machine: Machine) -> None:
     ran = machine.run("sh", "-ec", f"cd /run\n{script}")
     assert ran.returncode == 0, ran.stderr
     assert '"findings"' in ran.stdout
-    assert "web is stopped on node1" in ran.stdout
+    assert "will stop web on node1" in ran.stdout
     wait_for("web is disabled", lambda: "target-role=Stopped" in machine.run("crm", "configure", "show", "web").stdout)
 
 
