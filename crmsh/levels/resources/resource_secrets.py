@@ -132,7 +132,8 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if session.backend.live:
         run, name = NodeDirectories.from_environment().run, of.resource
         session.info(
-            "each node now removes the plain-text value from its archived configurations. To remove it "
+            f"the parameter has changed, so the cluster restarts or reloads {name} if it is running. "
+            "Each node now removes the plain-text value from its archived configurations. To remove it "
             f"from {run}/lrmd too, run 'crm resource restart {name}' and 'crm resource refresh {name}'. "
             "Change the password if others could read saved files or backups, because these may still contain it "
             "(see 'crm help secrets')"
