@@ -21,6 +21,8 @@ def interruptions_after_maintenance(review: Review) -> list[PlannedStep]:
     """
     if _suspensions(review.change.base) <= _suspensions(review.change.cib) or review.effects is None:
         return []
+    if review.to_stop:  # The meta attributes disappear with their resources, which stop at once.
+        return []
     return review.effects.interruptions
 
 

@@ -7,17 +7,21 @@ from collections.abc import Collection
 
 from msgspec import Struct
 
+from cib.checking.ordering_loops import started_before
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from cib.tree.xml import Element, without_status
 from cib.typed_views.claims import claims
 from cib.values.attribute_names import base_name
+from cib.values.validation_reports import Report
 from manage.change.instance_layout import resource_ids
 from manage.configuration.fencing_check import is_without_target
+from manage.configuration.precommit_checks import POSTPONED_STOP
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
 from manage.simulation.transition_steps import PlannedStep
 from manage.status.model import ResourceView
+from manage.status.queries import active_among
 from manage.status.reader import read_status
 from manage.status.service_status import read_status_with_services
 
@@ -111,6 +115,31 @@ def left_running(names: Collection[str], change: WorkingCopy, plan: list[Planned
     stopped |= {match[1] for name in stopped if (match := _CONTAINER.fullmatch(name))}
     configured = resource_ids(change.root)
     return [name for name in names if name not in stopped and name not in configured]
+
+
+def check_postponed_stops(left: Collection[str], change: WorkingCopy) -> list[Report]:
+    """Return an error for each removed resource that would later stop under a running resource that depends on it.
+
+    `left` are the removed resources that keep running for now, as in maintenance. Their orderings are lost.
+    """
+    old = configuration_in(change.base)
+    resources, constraints = old.find("resources"), old.find("constraints")
+    if resources is None or constraints is None or not cluster_options(change.document).stop_removed_resources:
+        return []
+    remaining = active_among(change.base, sorted(resource_ids(old) & resource_ids(change.root)))
+    orderings = started_before(resources, constraints, old.find("tags"), set(remaining))
+    dependents = {name: dependent for name, dependent in sorted(orderings) if name in left}
+    return [
+        Report(
+            POSTPONED_STOP,
+            "error",
+            f"the cluster cannot stop it now, and would later stop it while {dependent} depends on it. "
+            "End the maintenance first",
+            "primitive",
+            name,
+        )
+        for name, dependent in dependents.items()
+    ]
 
 
 def describe_removed(names: list[str]) -> str:

@@ -48,7 +48,11 @@ class Review:
         """The errors and warnings that the change introduces. Earlier errors are repeated as warnings."""
         if self._checks is None:
             return []
-        return precommit_checks.check_change(self.change, self._backend, self._checks, lambda: self.interrupts_service)
+        found = precommit_checks.check_change(self.change, self._backend, self._checks, lambda: self.interrupts_service)
+        is_cluster = self._backend.live or self._checks.as_live or self._checks.agent_source is not None
+        if is_cluster and self._left_running:
+            found += removals.check_postponed_stops(self._left_running, self.change)
+        return found
 
     @property
     def errors(self) -> list[Report]:

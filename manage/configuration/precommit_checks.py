@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 else:
     node_addresses = on_demand("manage.configuration.node_addresses", preload=False)
 
+POSTPONED_STOP = "removal.postponed-stop"
 _LOOP = "constraint.loop"
 _META_VALUE = "meta.value"
 _HARMFUL = (INVALID_VALUE, _META_VALUE, "agent.unique", "agent.address")
@@ -106,8 +107,8 @@ def deserves_question(problem: Report) -> bool:
 
 
 def can_be_overridden(errors: list[Report]) -> bool:
-    """Return whether a change with these errors may be forced. Nothing may store a mask in place of a secret."""
-    return all(each.code != MASKED for each in errors)
+    """Return whether a change with these errors may be forced. A stored mask or an unordered stop never may."""
+    return all(each.code not in (MASKED, POSTPONED_STOP) for each in errors)
 
 
 def _check_resources(copy: WorkingCopy, backend: Backend, policy: CheckPolicy, *, whole: bool) -> list[Report]:

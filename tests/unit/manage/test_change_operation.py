@@ -248,6 +248,7 @@ def test_unmanaged_resources_stop_in_order_because_their_removal_would_stop_them
     before = cluster.resources()
     ran = run(cluster.path, "configure delete --force storage server", backend=cluster)
     assert (ran.failed, cluster.stopped_under) == (False, [(["server", "storage"], before)]), ran.err
+    assert "when maintenance ends" not in ran.err
 
 
 def test_storage_is_not_removed_under_an_unmanaged_server(cluster):
@@ -263,3 +264,11 @@ def test_an_online_node_cannot_be_deleted(cluster):
     ran = run(cluster.path, "configure delete n2", backend=cluster)
     assert "run 'crm cluster remove n2'" in ran.err
     assert cluster.read() == before
+
+
+def test_a_removal_in_maintenance_is_rejected_only_if_a_running_resource_depends_on_it(cluster):
+    cluster.other_client("maintenance on")
+    ran = run(cluster.path, "configure rename storage disk", force=True, backend=cluster)
+    assert "would later stop it while server depends on it" in ran.err
+    assert "storage" in cluster.resources()
+    assert not run(cluster.path, "configure rename server app", force=True, backend=cluster).failed
