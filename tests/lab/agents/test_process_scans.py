@@ -65,7 +65,8 @@ def test_service_without_a_main_thread_is_started_once_and_stopped(tmp_path):
         here.run(f"rm {tmp_path}/pid {tmp_path}/state/*")
         assert agents.call("anything", "monitor", given, probe="1") == (0, "")
         assert agents.call("anything", "stop", given) == (0, "")
-        assert here.run(f"test -e /proc/{pid} || echo gone") == "gone\n"
+        # The process has ended, but its parent may not have reaped it yet.
+        assert here.run(f"test -e /proc/{pid} && sleep 2; test -e /proc/{pid} || echo gone") == "gone\n"
 
 
 MAPPER = """
