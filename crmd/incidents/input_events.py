@@ -91,6 +91,13 @@ class OutOfView(Struct, frozen=True):
     why: str
 
 
+class FencingCancelled(Struct, frozen=True):
+    """A fencing operation ended without effect, because its target rejoined."""
+
+    at: int
+    node: str
+
+
 class Fenced(Struct, frozen=True):
     """An attempt to fence a node has ended."""
 
@@ -139,7 +146,17 @@ class DrillChanged(Struct, frozen=True):
     mark: running_drill_record.DrillMark | None
 
 
-Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | NodeJoined | PeersRan | DrillChanged
+Fact = (
+    OperationEnded
+    | NodeLost
+    | OutOfView
+    | FencingBegan
+    | FencingCancelled
+    | Fenced
+    | NodeJoined
+    | PeersRan
+    | DrillChanged
+)
 
 
 def fact_from_result(result: Result) -> OperationEnded:
@@ -244,6 +261,8 @@ class FactCollector:
             return
         is_new = record.key in self._fencing or abs(record.completed_at * 1000 - at) < 2000
         self._fencing.discard(record.key)
+        if is_new and record.cancelled:
+            yield FencingCancelled(at, node)
         if not is_new or record.cancelled:
             return
         if not record.state.succeeded:

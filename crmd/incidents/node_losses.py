@@ -26,6 +26,8 @@ class NodeLosses:
         self._fencing: dict[str, FencingBegan] = {}
         self._unfenced: set[str] = set()
         """Nodes that were lost and have not been fenced since. They may have returned."""
+        self._overtaken: set[str] = set()
+        """Nodes that rejoined during their fencing, which may still power them off."""
         self._drills: dict[str, Occurrence] = {}
         """The last drill of each node."""
         self._to_be_reset = ""
@@ -55,12 +57,21 @@ class NodeLosses:
         if node == self._to_be_reset and node in self.absent:
             self._to_be_reset = ""
         self.absent.discard(node)
-        self._fencing.pop(node, None)
+        if self._fencing.pop(node, None) is not None and node in self._unfenced:
+            self._overtaken.add(node)
         self.loss_expected.discard(node)
 
     def fencing_began(self, fact: FencingBegan) -> None:
         """Note a fencing operation in progress."""
         self._fencing.setdefault(fact.node, fact)
+
+    def fencing_cancelled(self, node: str) -> None:
+        self._fencing.pop(node, None)
+        self._overtaken.discard(node)
+
+    def awaits_fencing(self, incident: Incident) -> bool:
+        """Return whether an incident must stay open, because a node that has rejoined may still be powered off."""
+        return any(self._incidents.of_node.get(node) is incident for node in self._overtaken)
 
     def lost(self, fact: NodeLost) -> Incident | None:
         """Add a node's loss to an incident, and return that incident.
@@ -90,6 +101,7 @@ class NodeLosses:
         """Return the incident to which the outcome of a fencing operation belongs."""
         node = fact.event.node
         began, current = self._fencing.pop(node, None), self._current(node, fact.at)
+        self._overtaken.discard(node)
         incident = self._add(current, fact.at, fact.event, is_planned=fact.is_off and self._is_reset(current, node))
         incident.key = incident.key or fact.key
         if current is None and not fact.event.user:
@@ -113,6 +125,7 @@ class NodeLosses:
             is_awaited = any(each.lost_with == node and not each.down_at for each in incident.outages)
             if (
                 node in self.absent
+                or node in self._overtaken
                 or has_failed
                 or (node in self._unfenced and (is_awaited or not incident.is_resting))
             ):

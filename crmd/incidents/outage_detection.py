@@ -19,6 +19,7 @@ from crmd.incidents.input_events import (
     Fact,
     Fenced,
     FencingBegan,
+    FencingCancelled,
     NodeJoined,
     NodeLost,
     OperationEnded,
@@ -256,6 +257,8 @@ class IncidentBuilder:
                     self._node_gone(loss, self._node, fact.ran_at)
             case FencingBegan():
                 self._losses.fencing_began(fact)
+            case FencingCancelled():
+                self._losses.fencing_cancelled(fact.node)
             case Fenced():
                 self._fenced(fact)
             case OperationEnded():
@@ -451,6 +454,7 @@ class IncidentBuilder:
 
     def _close_finished(self) -> list[Incident]:
         over = [each for each in self.open if all(outage.back_at for outage in each.outages)]
+        over = [each for each in over if not self._losses.awaits_fencing(each)]
         if self._is_idle and not self._incidents.untraced:
             self._incidents.rest()
         else:

@@ -396,7 +396,8 @@ def test_tolerated_failures_count_towards_the_detection_time_and_downtime():
     assert 6000 < broken_ms <= incident.detection_ms <= incident.outages[0].bounds(0, incident.ended)[1] < 10_000
 
 
-def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage():
+@pytest.mark.parametrize("outage_ms", [18_500, 18_600, 19_200])
+def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage(outage_ms):
     cluster = OutageSetup.parse("pair-dc", "patient").make_cluster()
     recorded = IncidentLog(cluster)
     cluster.power.delay_ms = (100, 100)
@@ -407,7 +408,7 @@ def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage():
     cluster.world.run(cluster.world.now + 40_000)
     link = OUTAGES["link"].script(cluster, "n1")
     next(link)
-    cluster.world.run(cluster.world.now + 19_200)
+    cluster.world.run(cluster.world.now + outage_ms)
     next(link, None)
     cluster.world.run(cluster.world.now + 40_000)
 
