@@ -86,9 +86,9 @@ def _check_removed_nodes(change: WorkingCopy) -> Iterator[Report]:
     before = Document(change.base)
     removed = set(voters(before)).difference(voters(change.document))
     for state in node_states(before) if removed else ():
-        if state.uname in removed and state.in_ccm:
-            text = f"the node is online. To move its resources and remove it, run 'crm cluster remove {state.uname}'"
-            yield Report("node.online", "error", text, "node", state.uname)
+        if (node := state.uname) in removed and state.in_ccm:
+            text = f"the node is online. To move its resources and remove it, run 'crm cluster remove {node}'"
+            yield Report("node.online", "error", text, "node", node)
 
 
 def _tolerate_harmless(reports: list[Report], interrupts_service: Callable[[], bool]) -> list[Report]:
