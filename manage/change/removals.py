@@ -120,7 +120,7 @@ def left_running(names: Collection[str], change: WorkingCopy, plan: list[Planned
 def check_postponed_stops(left: Collection[str], change: WorkingCopy) -> list[Report]:
     """Return an error for each removed resource that would later stop under a running resource that depends on it.
 
-    `left` are the removed resources that keep running for now, as in maintenance. Their orderings are lost.
+    `left` are the removed resources that the commit leaves running, as in maintenance. Their orderings are lost.
     """
     old = configuration_in(change.base)
     resources, constraints = old.find("resources"), old.find("constraints")

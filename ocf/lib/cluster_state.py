@@ -30,7 +30,7 @@ class ClusterState(Struct, frozen=True):
     records: dict[str, str] = {}
     """The replication records of the `postgresql` agent, by resource."""
     orphans: dict[str, str] = {}
-    """Those of `records` whose resource was renamed or deleted. Empty if a requested property is a record."""
+    """The entries of `records` whose resource was renamed or deleted. Empty if a requested property is a record."""
 
     @property
     def is_only_partition(self) -> bool:
