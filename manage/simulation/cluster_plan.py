@@ -30,7 +30,7 @@ from pengine.working_set.cluster_model import Cluster
 
 
 class Decision(Struct, frozen=True):
-    """What a plan keeps of a scheduler run. The scheduler's working data would take too much memory."""
+    """The results of one scheduler run. The scheduler's working data would take too much memory."""
 
     steps: list[PlannedStep]
     probed: frozenset[str]

@@ -1,4 +1,4 @@
-"""What a user approves by confirming a preview."""
+"""The approval that a user gives by confirming a preview."""
 
 from __future__ import annotations
 
