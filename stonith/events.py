@@ -235,6 +235,16 @@ class ResetOrdered(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
+class PowerOffMeasured(msgspec.Struct, frozen=True, tag=True):
+    """Notifies the controller that a device has switched off a node that was on; see `stonith.power_off_times`."""
+
+    device: Device
+    """The device as it is configured, without the parameters that the fencer adds to a call."""
+    target: str
+    took_ms: int
+    """The time from the agent's start until the node was confirmed to be off."""
+
+
 FencerEffect = (
     RunAgent
     | KillAgent
@@ -243,6 +253,7 @@ FencerEffect = (
     | RecordChanged
     | FencedAlive
     | ResetOrdered
+    | PowerOffMeasured
     | SetTimer
     | CancelTimer
     | Note

@@ -36,6 +36,7 @@ from stonith.events import (
     KillAgent,
     OwnResetsKnown,
     PeerSaid,
+    PowerOffMeasured,
     QuorumLost,
     Race,
     RecordChanged,
@@ -92,6 +93,8 @@ class LocalFencer:
         self._past = LastFencingTimes(fencer.node)
         self.fenced_alive_reason = ""
         """The report that this node was fenced although it is still running, or empty."""
+        self.measurements: list[PowerOffMeasured] = []
+        """The power-off times that the controller has not yet recorded."""
         self._ended: dict[str, int] = {}
         """The latest generation of each node that the local fencer knows to be fenced."""
         self._joins: dict[str, RemoteJoin | None] = {}
@@ -285,6 +288,8 @@ class LocalFencer:
                     self.fenced_alive_reason = reason
                 case ResetOrdered(reason):
                     self._outbox.put(ToHeartbeat(Reset(reason)))
+                case PowerOffMeasured():
+                    self.measurements.append(effect)
                 case SetTimer() | CancelTimer() | Note():
                     self._outbox.put(effect)
                 case RecordChanged(record):
