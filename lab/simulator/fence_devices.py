@@ -1,9 +1,10 @@
-"""Simulated fence devices and their agents, which may be slow, fail or hang, but never falsely report success.
+"""Simulated fence devices and their agents, which may be slow, fail, hang or wrongly report that a node is off.
 
 An agent reaches its device over the simulated network. It pauses with its machine, and sends nothing after it has been
 killed. A command that has reached the device takes effect regardless, so two nodes can switch each other off.
 
-- `fence_ipmilan` controls one node's BMC. It reboots the node with separate `off` and `on` commands.
+- `fence_ipmilan` controls one node's BMC. It queries the status, sends `off` or `on`, and polls the status, as the
+  agents' common library does. It reboots the node with separate commands.
 - `fence_sim` controls a switch with one outlet per node, which cycles the power by itself. With `supplies`, each node
   has two power supplies and is off only if both are.
 - `fence_fabric` cuts nodes off from the shared disks. It has no reboot action, and `on` restores access.
@@ -15,6 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass
+from itertools import count
 
 from cib.values.scalars import interval_ms_or
 from lab.simulator.checks.fencing import target_of
@@ -29,26 +31,38 @@ _METADATA = """<?xml version="1.0" ?>
 <parameter name="action" unique="0" required="1"><content type="string" default="reboot"/></parameter>
 <parameter name="outlet" unique="0" required="1"><content type="string"/></parameter>
 <parameter name="port" unique="0" required="0"><content type="string"/></parameter>
-</parameters>
+{parameters}</parameters>
 <actions>
 {actions}<action name="off"/><action name="status"/>
 <action name="list"/><action name="monitor"/><action name="metadata"/>
 </actions>
 </resource-agent>"""
 
-_REBOOTS = _METADATA.format(actions='<action name="on" automatic="0"/><action name="reboot"/>')
+_POWER_TIMEOUT_S = 20
+_POWER_WAIT_S = 2
+_REBOOTS = '<action name="on" automatic="0"/><action name="reboot"/>'
+
+
+def _metadata(actions: str, **defaults_s: int) -> str:
+    parameters = "".join(
+        f'<parameter name="{name}" unique="0" required="0"><content type="second" default="{seconds}"/></parameter>\n'
+        for name, seconds in defaults_s.items()
+    )
+    return _METADATA.format(actions=actions, parameters=parameters)
+
+
+_IPMI_METADATA = _metadata(_REBOOTS, power_timeout=_POWER_TIMEOUT_S, power_wait=_POWER_WAIT_S)
 METADATA = {
-    "fence_sim": _REBOOTS,
-    "fence_ipmilan": _REBOOTS.replace('"outlet"', '"ip"').replace('<action name="list"/>', ""),
-    "fence_sbd": _REBOOTS.replace('"outlet"', '"devices"'),
-    "fence_fabric": _METADATA.format(actions='<action name="on" automatic="1"/>'),
+    "fence_sim": _metadata(_REBOOTS, power_timeout=_POWER_TIMEOUT_S),
+    "fence_ipmilan": _IPMI_METADATA.replace('"outlet"', '"ip"').replace('<action name="list"/>', ""),
+    "fence_sbd": _metadata(_REBOOTS).replace('"outlet"', '"devices"'),
+    "fence_fabric": _metadata('<action name="on" automatic="1"/>', power_timeout=_POWER_TIMEOUT_S),
 }
 
 SWITCH = "fence-switch"
 """The network address of the devices that serve all nodes."""
 BOOT_MS = (4000, 15000)
 LOGIN_MS = (100, 500)
-LATENCY_MS = (200, 1000)
 REPORT_MS = (0, 200)
 _TRANSMITS_AT_S = (0, 2, 5, 9, 14, 16, 19)
 """When `ipmitool -I lanplus -N 2` sends its request while it gets no reply."""
@@ -56,9 +70,7 @@ _FALLBACK_AT_S = 14
 """From this time on, ipmitool asks for IPMI 1.5, and fails even if the BMC replies."""
 _TIMEOUT_S = 20
 _EXCHANGE_MS = (5, 50)
-_POWER_WAIT_MS = 2000
 _POLL_MS = 1000
-_POLLS = 20
 _STATUS_OFF = 2
 
 _Steps = Generator[int, None, tuple[int, str]]
@@ -91,8 +103,14 @@ class Power:
         """Whether failing agents hang instead of exiting."""
         self.delay_ms = LOGIN_MS
         """How long an agent takes to start and to log in."""
-        self.latency_ms = LATENCY_MS
+        self.latency_ms = cluster.scenario.device_speed.power_ms
         """The delay between a command's arrival at the device and its effect."""
+        self.status_ms = cluster.scenario.device_speed.status_ms
+        """How long a status query takes once it has reached the device."""
+        self.wrongly_off: set[str] = set()
+        """The nodes that their devices report as off whatever their real state is."""
+        self.stalls_before_command: dict[str, int] = {}
+        """For each node, how long it freezes once, just before its agent sends a command that cuts the power."""
         self.report_ms = REPORT_MS
         """The delay between an action and the agent's reply."""
         self.cold_arp = 0.5
@@ -101,17 +119,35 @@ class Power:
         """How often a device has cut each node's power while the node was booting after an earlier fencing."""
         self._off: dict[str, set[str]] = {name: set() for name in (*cluster.scenario.nodes, *cluster.scenario.remotes)}
         """For each node, the devices that have switched its power off."""
+        self._without_mains: set[str] = set()
         self._switched_on: dict[str, int] = {}
         """Each node's boot count when a device last switched it on."""
 
     def has_power(self, node: str) -> bool:
         """Return whether at least one of the node's power supplies is on."""
-        return len(self._off[node]) < (2 if self._cluster.scenario.devices == "supplies" else 1)
+        supplies = 2 if self._cluster.scenario.devices == "supplies" else 1
+        return len(self._off[node]) < supplies and node not in self._without_mains
+
+    def cut_mains(self, node: str) -> None:
+        """Cut the power of a node and of its BMC."""
+        self._without_mains.add(node)
+        self._switched_on.pop(node, None)
+        self._cluster.all_machines[node].power_off("mains power lost")
+
+    def restore_mains(self, node: str) -> None:
+        """Undo `cut_mains`. The BMC answers again, and the node boots."""
+        if node in self._without_mains:
+            self._without_mains.remove(node)
+            self._off[node].clear()
+            self._boot(self._cluster.all_machines[node])
 
     def restore(self) -> None:
         """Repair the devices and restore power to nodes that are off. A multi-step fencing in progress continues."""
         self.failures_left = 0
         self.restore_speed()
+        self.wrongly_off.clear()
+        self.stalls_before_command.clear()
+        self._without_mains.clear()
         for node, devices in self._off.items():
             if not self.has_power(node):
                 devices.clear()
@@ -119,7 +155,7 @@ class Power:
     def restore_speed(self) -> None:
         """End the faults that slow the devices down."""
         self.delay_ms = LOGIN_MS
-        self.latency_ms = LATENCY_MS
+        self.latency_ms = self._cluster.scenario.device_speed.power_ms
         self.report_ms = REPORT_MS
 
     def switch_on_all(self) -> None:
@@ -135,7 +171,8 @@ class Power:
 
     def is_reachable(self, node: str, operation: Operation) -> bool:
         """Return whether a node can reach the device that an operation names."""
-        return self._cluster.network.passes(node, _address(operation))
+        address = _address(operation)
+        return self._cluster.network.passes(node, address) and address not in map(bmc_of, self._without_mains)
 
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
         """Simulate a fence agent on the node `asking`, and call `done(exit_code, output)` when it finishes."""
@@ -168,7 +205,7 @@ class Power:
         yield from self._contact(asking, operation)
         if target is None:
             raise _AgentFailed(f"no outlet {name!r}")
-        is_on = name not in self.sbd.messages if _address(operation) == DISK else self._is_on(target)
+        is_on = name not in self.sbd.messages if _address(operation) == DISK else (yield from self._query(target))
         return 0 if is_on else _STATUS_OFF, ""
 
     def _watched(self, call: _Call) -> _Steps:
@@ -209,31 +246,55 @@ class Power:
         elif operation.agent.type == "fence_sbd":
             yield from self._write_slot(call)
         else:
+            yield from self._stall_if_due(call, operation.action)
             yield self._send(call, operation.action)
             yield from self._contact(call.asking, operation)
         yield world.delay(*self.report_ms)
 
     def _ipmi(self, call: _Call) -> Iterator[int]:
-        """Follow `fence_action` of the fencing library, after its first status query."""
+        """Follow `fence_action` of the fencing library, once the BMC has been reached."""
         if call.operation.action != "on":
             yield from self._set_and_poll(call, "off")
-            call.is_down = True
+            call.is_down = call.target.name not in self.wrongly_off
         if call.operation.action != "off":
             yield from self._set_and_poll(call, "on")
 
     def _set_and_poll(self, call: _Call, action: str) -> Iterator[int]:
         wants_on = action == "on"
-        if self._is_on(call.target) == wants_on:
+        parameters = call.operation.parameters
+        if (yield from self._query(call.target)) == wants_on:
             return
+        yield from self._stall_if_due(call, action)
         yield from self._contact(call.asking, call.operation)
         self._send(call, action)
-        yield interval_ms_or(call.operation.parameters.get("power_wait"), _POWER_WAIT_MS)
-        for _ in range(_POLLS):
+        yield interval_ms_or(parameters.get("power_wait"), 1000 * _POWER_WAIT_S)
+        # The library counts polls instead of seconds, and 0 means no limit.
+        polls = interval_ms_or(parameters.get("power_timeout"), 1000 * _POWER_TIMEOUT_S) // _POLL_MS
+        for _ in range(polls) if polls else count():
             yield from self._contact(call.asking, call.operation)
-            if self._is_on(call.target) == wants_on:
+            if (yield from self._query(call.target)) == wants_on:
                 return
             yield _POLL_MS
         raise _AgentFailed(f"timed out waiting to power {action}")
+
+    def _query(self, machine: SimulatedMachine) -> Generator[int, None, bool]:
+        """Return whether the device reports a node as on. A slow reply may be out of date."""
+        if self.status_ms == (0, 0):
+            return self._reports_on(machine)
+        rng = self._cluster.world.rng
+        duration_ms = rng.randint(*self.status_ms)
+        read_after_ms = rng.randint(0, duration_ms)
+        yield read_after_ms
+        is_on = self._reports_on(machine)
+        yield duration_ms - read_after_ms
+        return is_on
+
+    def _stall_if_due(self, call: _Call, action: str) -> Iterator[int]:
+        if action != "on" and (stall_ms := self.stalls_before_command.pop(call.asking.name, 0)):
+            self._cluster.world.reached["stalls before a power command"] += 1
+            call.asking.pause()
+            self._cluster.world.after(stall_ms, call.asking.resume)
+            yield 0
 
     def _write_slot(self, call: _Call) -> Iterator[int]:
         if call.operation.action == "on":
@@ -277,8 +338,8 @@ class Power:
         world.after(latency_ms, take_effect)
         return latency_ms
 
-    def _is_on(self, machine: SimulatedMachine) -> bool:
-        return machine.powered or self._is_booting(machine)
+    def _reports_on(self, machine: SimulatedMachine) -> bool:
+        return (machine.powered or self._is_booting(machine)) and machine.name not in self.wrongly_off
 
     def _is_booting(self, machine: SimulatedMachine) -> bool:
         return self._switched_on.get(machine.name) == machine.boots

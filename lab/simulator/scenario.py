@@ -225,6 +225,21 @@ class Features:
 
 
 @dataclass(frozen=True)
+class DeviceSpeed:
+    """The shortest and longest response times of the fence devices."""
+
+    power_ms: tuple[int, int] = (200, 1000)
+    """The time from a command's arrival at a device until its effect."""
+    status_ms: tuple[int, int] = (0, 0)
+    """The time that each status query takes, in addition to the agent's start and the network's delay."""
+
+    @classmethod
+    def up_to(cls, power_ms: int, status_ms: int) -> DeviceSpeed:
+        """Return a device that never takes twice as long as at another time, so that a measurement of it is valid."""
+        return cls((power_ms * 3 // 4, power_ms), (status_ms * 3 // 4, status_ms))
+
+
+@dataclass(frozen=True)
 class Scenario:
     """The settings and scheduled faults of one simulation."""
 
@@ -246,6 +261,7 @@ class Scenario:
     """Whether the run includes a software update in maintenance mode."""
     devices: str = DEVICES[0]
     """The fencing method: one of `DEVICES`, `IPMI`, `SBD` or `WATCHDOGS`."""
+    device_speed: DeviceSpeed = DeviceSpeed()
     habits: bool = False
     routines: bool = False
     third_party: Literal["", "arbiter", "ping"] = ""

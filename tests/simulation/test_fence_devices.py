@@ -84,6 +84,51 @@ def test_an_agent_pauses_with_its_machine():
     assert pair.up_at(12_000) == ["n1"]
 
 
+def test_a_slow_status_query_precedes_the_command():
+    pair = Pair()
+    pair.power.status_ms = (5000, 5000)
+    pair.agent("n1", "off", "n2")
+    assert [pair.up_at(each) for each in (6000, 6300)] == [["n1", "n2"], ["n1"]]
+
+
+@pytest.mark.parametrize(("parameters", "exits"), [({}, []), ({"power_wait": "0"}, [0])])
+def test_an_agent_sleeps_for_power_wait_before_it_polls(parameters, exits):
+    pair = Pair()
+    pair.agent("n1", "off", "n2", **parameters)
+    assert (pair.up_at(2000), pair.exits) == (["n1"], exits)
+
+
+def test_the_power_drops_after_the_agent_has_given_up():
+    pair = Pair()
+    pair.power.latency_ms = (15_000, 15_000)
+    pair.agent("n1", "off", "n2", power_timeout="5")
+    assert (pair.up_at(10_000), pair.exits) == (["n1", "n2"], [1])
+    assert pair.up_at(16_000) == ["n1"]
+
+
+def test_a_stall_between_the_status_query_and_the_command_delays_the_command():
+    pair = Pair()
+    pair.power.stalls_before_command["n1"] = 8000
+    pair.agent("n1", "off", "n2")
+    assert [pair.up_at(each) for each in (9000, 9300)] == [["n1", "n2"], ["n1"]]
+
+
+def test_a_wrong_off_status_makes_the_agent_succeed_without_a_command():
+    pair = Pair()
+    pair.power.wrongly_off.add("n2")
+    pair.agent("n1", "off", "n2")
+    assert (pair.up_at(30_000), pair.exits) == (["n1", "n2"], [0])
+
+
+def test_a_bmc_is_silent_while_its_node_has_no_mains_power():
+    pair = Pair()
+    pair.power.cut_mains("n2")
+    pair.agent("n1", "status", "n2")
+    assert (pair.up_at(21_000), pair.exits) == (["n1"], [1])
+    pair.power.restore_mains("n2")
+    assert pair.up_at(40_000) == ["n1", "n2"]
+
+
 @pytest.mark.parametrize(("pause_ms", "down_at"), [(0, 1200), (9000, 6000)])
 def test_sbd_resets_its_target_before_it_reports_success(pause_ms, down_at):
     pair = Pair(SBD)

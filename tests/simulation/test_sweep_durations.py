@@ -29,9 +29,9 @@ def test_devices_that_are_slower_than_the_race_delay_leave_no_survivor():
     assert harms(case, "split", 40) == {Harm.NO_SURVIVOR, Harm.REPEATED_RESET, Harm.STUCK}
 
 
-def test_a_device_that_falsely_reports_off_causes_a_double_start(monkeypatch):
+def test_a_device_that_falsely_reports_off_causes_a_double_start():
     case = pair()
-    monkeypatch.setattr(case.cluster.power, "_is_on", lambda _: False)
+    case.cluster.power.wrongly_off.update(case.cluster.machines)
     assert Harm.DOUBLE_START in harms(case, "split", 20)
 
 
