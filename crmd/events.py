@@ -28,6 +28,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import ControllerToExecutor, ExecutorToController
 from pengine.graph import Busy, Graph
 from stonith.messages import FenceRecord
+from stonith.power_off_times import PowerOffTimes
 
 # events
 
@@ -235,6 +236,12 @@ class FencingRecorded(msgspec.Struct, frozen=True, tag=True):
     record: FenceRecord
 
 
+class SavePowerOffTimes(msgspec.Struct, frozen=True, tag=True):
+    """Asks the I/O layer to store the measured power-off times for this node's next controller."""
+
+    records: dict[str, PowerOffTimes]
+
+
 class RunNodeTask(msgspec.Struct, frozen=True, tag=True):
     """Asks the I/O layer to run a command or inspection in the background, for a client on member `sender`.
 
@@ -286,6 +293,7 @@ Effect = (
     | StateChanged
     | KeepInput
     | FencingRecorded
+    | SavePowerOffTimes
     | StartStateSettled
     | SetTimer
     | CancelTimer
@@ -321,6 +329,8 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     """The node's PCMK_node_action_limit."""
     zone: tzinfo = UTC
     """The time zone for dates in rules that have no UTC offset. The scheduler must use the same zone."""
+    power_off_times: dict[str, PowerOffTimes] = {}
+    """The records of the last `SavePowerOffTimes`."""
 
     def unresponsive_ms(self, deadtime_ms: int) -> int:
         """Return the silence after which the other members give up on a running controller.

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 from hashlib import sha256
+from typing import Annotated
 
 import msgspec
 
@@ -25,6 +26,8 @@ _TAG = "power_off_times"
 _SCHEDULING_PARAMETERS = ("delay", "pcmk_delay_base", "pcmk_delay_max", "priority")
 """The parameters that only decide when a device is used."""
 _MEASUREMENTS = re.compile(r"([0-9a-f]{16}):([0-9]{1,9}(?:,[0-9]{1,9})*)")
+_Digest = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{16}\Z")]
+_Times = Annotated[tuple[Annotated[int, msgspec.Meta(ge=0, lt=10**9)], ...], msgspec.Meta(min_length=1)]
 
 
 def device_digest(device: Device) -> str:
@@ -40,9 +43,9 @@ def device_digest(device: Device) -> str:
 class PowerOffTimes(msgspec.Struct, frozen=True):
     """The recent measurements for one target."""
 
-    serial: int = 0
+    serial: Annotated[int, msgspec.Meta(ge=0, lt=10**17)] = 0
     """Increases with each change, so that the newer of two copies can be chosen."""
-    by_device: dict[str, tuple[int, ...]] = {}
+    by_device: dict[_Digest, _Times] = {}
     """The times in milliseconds, oldest first, for each `device_digest`."""
 
     def with_measurement(self, device: Device, took_ms: int, wall: int) -> PowerOffTimes:

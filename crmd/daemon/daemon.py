@@ -48,6 +48,7 @@ from crmd.daemon.health_monitor import HealthMonitor
 from crmd.daemon.live_edit_monitor import EDITS_CLIENT, monitor_live_edits
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
 from crmd.daemon.node_tasks import NodeTasks
+from crmd.daemon.power_off_file import load_power_off_times, save_power_off_times
 from crmd.daemon.reconnecting_client import ReconnectingClient
 from crmd.daemon.remote_node_links import RemoteNodeLinks
 from crmd.daemon.scheduler_input_files import InputFiles
@@ -73,6 +74,7 @@ from crmd.events import (
     OpenLink,
     OverLink,
     RunNodeTask,
+    SavePowerOffTimes,
     StateChanged,
     ToClient,
     ToExecutor,
@@ -395,6 +397,8 @@ class ControllerDaemon:
                 self._worker.schedule(effect)
             case StartStateSettled():
                 self._writer.submit(self._start_state_pending.unlink, "start state")
+            case SavePowerOffTimes(records):
+                self._writer.submit(lambda: save_power_off_times(self._directories.cib, records), "power-off times")
             case FencingRecorded():
                 pass  # Alerts and incidents observe this effect in `_handle`.
             case ToClient(client, reply):
@@ -672,5 +676,6 @@ def _make_core(place: ControllerContext, welcome: Welcome, last_transition: int)
         start_state=node_options.start_state(os.environ) if place.directories.start_state_pending.exists() else "",
         action_limit=node_options.action_limit(os.environ),
         zone=process_zone(),
+        power_off_times=load_power_off_times(place.directories.cib),
     )
     return Controller(settings, replica, Fencer(welcome.node, random.Random(), now), now)
