@@ -11,6 +11,7 @@ from cib.replica import Replica, ReplicaSettings
 from cib.replication.version_history import CommitMark, HistoryPoint, start
 from heartbeat.events import DurableState
 from lrmd.events import NoteOperation, SavedHead, SavedResource, UnfinishedOperation
+from stonith.power_off_times import PowerOffTimes
 
 
 @dataclass
@@ -35,6 +36,7 @@ class Disk:
     cib: tuple[bytes, HistoryPoint | None] = (b"", None)
     """cib.xml and its sidecar, as synced."""
     commit_mark: CommitMark | None = None
+    power_off_times: dict[str, PowerOffTimes] = field(default_factory=dict)
     full: bool = False
     """Whether the controller's writes fail."""
     state_file_fails: bool = False

@@ -39,6 +39,7 @@ from crmd.events import (
     OverLink,
     Paused,
     RunNodeTask,
+    SavePowerOffTimes,
     Scheduled,
     ScheduleFailed,
     StateChanged,
@@ -113,6 +114,7 @@ class ControllerProcess(SimulatedProcess):
             uuid=f"{machine.name}-{self.pid}-{machine.world.seed:x}",
             start_state=machine.start_state,
             action_limit=machine.action_limit,
+            power_off_times=machine.disk.power_off_times,
         )
         since_boot = settings.incarnation - machine.booted_at  # Like the daemon's clock, this restarts at boot.
         replica = machine.disk.make_replica(machine.name, since_boot, large=machine.cluster.scenario.large)
@@ -284,6 +286,8 @@ class ControllerProcess(SimulatedProcess):
             case ToClient():
                 for observer in self._observers:
                     observer.on_reply(self.node, effect.client, effect.reply)
+            case SavePowerOffTimes(records):
+                self.machine.disk.power_off_times = {} if self.machine.disk.full else records
             case StartStateSettled():
                 self.machine.start_state = ""
             case StateChanged():
