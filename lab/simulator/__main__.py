@@ -20,6 +20,7 @@ import msgspec
 from lab.simulator.combined import features
 from lab.simulator.runner import (
     MUST_BE_REACHED,
+    REACHED_IN_RACES,
     REACHED_IN_STORMS,
     REACHED_ON_COROSYNC,
     REACHED_WITH_FEATURE,
@@ -32,6 +33,7 @@ from lab.simulator.scenario import (
     LARGE_CLUSTER_SEEDS,
     LINEARIZABILITY_SEEDS,
     ON_COROSYNC,
+    RACE_SEEDS,
     SEEDS,
 )
 
@@ -53,6 +55,7 @@ def main() -> int:
         ("--corosync", ON_COROSYNC, "a simulated Corosync as the cluster stack"),
         ("--disk-copies", DISK_COPY_SEEDS, "restored snapshots and booted clones"),
         ("--histories", LINEARIZABILITY_SEEDS, "concurrent clients that write and read the CIB"),
+        ("--races", RACE_SEEDS, "fence races in a pair with slow devices"),
     ):
         kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"run seeds with {what}")
     for option, feature, what in (
@@ -168,6 +171,8 @@ def unreached(results: list[SeedResult]) -> list[str]:
         return [name for name in REACHED_ON_COROSYNC if not total[name]]
     if results and all(result.seed in LINEARIZABILITY_SEEDS for result in results):
         return [name for name in REACHED_IN_STORMS if not total[name]]
+    if results and all(result.seed in RACE_SEEDS for result in results):
+        return [name for name in REACHED_IN_RACES if not total[name]]
     return [name for name in MUST_BE_REACHED if not total[name]]
 
 

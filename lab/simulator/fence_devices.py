@@ -53,7 +53,7 @@ def _metadata(actions: str, **defaults_s: int) -> str:
 
 _IPMI_METADATA = _metadata(_REBOOTS, power_timeout=_POWER_TIMEOUT_S, power_wait=_POWER_WAIT_S)
 METADATA = {
-    "fence_sim": _metadata(_REBOOTS, power_timeout=_POWER_TIMEOUT_S),
+    "fence_sim": _metadata(_REBOOTS, power_timeout=_POWER_TIMEOUT_S).replace('"status"', '"status" authoritative="1"'),
     "fence_ipmilan": _IPMI_METADATA.replace('"outlet"', '"ip"').replace('<action name="list"/>', ""),
     "fence_sbd": _metadata(_REBOOTS).replace('"outlet"', '"devices"'),
     "fence_fabric": _metadata('<action name="on" automatic="1"/>', power_timeout=_POWER_TIMEOUT_S),
@@ -255,7 +255,7 @@ class Power:
         """Follow `fence_action` of the fencing library, once the BMC has been reached."""
         if call.operation.action != "on":
             yield from self._set_and_poll(call, "off")
-            call.is_down = call.target.name not in self.wrongly_off
+            call.is_down = not (call.target.powered and call.target.name in self.wrongly_off)
         if call.operation.action != "off":
             yield from self._set_and_poll(call, "on")
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from lab.simulator import race_scenario
 from lab.simulator.checks.invariant import Invariant, InvariantBroken
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.combined import features
 from lab.simulator.combined.cluster import CombinedCluster, CombinedOnCorosync
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.fault_storm import StormCluster
-from lab.simulator.scenario import COMBINED, MARK, SETTLE_MS, make
+from lab.simulator.scenario import COMBINED, MARK, RACE_SEEDS, SETTLE_MS, make
 from lab.simulator.world import World
 
 CHECK_EVERY_MS = 500
@@ -56,6 +57,7 @@ REACHED_ON_COROSYNC = (
     "rings that waited for the device",
     "views ended for a message",
 )
+REACHED_IN_RACES = ("fencings", "takeovers", "stalls before a power command")
 REACHED_IN_STORMS = (
     "takeovers",
     "fencings",
@@ -88,9 +90,12 @@ def make_cluster(world: World) -> SimulatedCluster:
     if world.seed in COMBINED:
         scenario = features.make(world.seed)
         return (CombinedOnCorosync if scenario.corosync else CombinedCluster)(world, scenario)
-    scenario = make(world.seed)
+    scenario = race_scenario.make(world.seed) if world.seed in RACE_SEEDS else make(world.seed)
     kind = CorosyncCluster if scenario.corosync else StormCluster if scenario.storm else SimulatedCluster
-    return kind(world, scenario)
+    cluster = kind(world, scenario)
+    if world.seed in RACE_SEEDS:
+        cluster.network.user_timeout_ms = scenario.deadtime_ms
+    return cluster
 
 
 def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:

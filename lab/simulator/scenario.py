@@ -102,6 +102,9 @@ COMBINED = range(26 * FIRST_WITH_MISBEHAVIOUR, 27 * FIRST_WITH_MISBEHAVIOUR)
 DISK_COPY_SEEDS = range(27 * FIRST_WITH_MISBEHAVIOUR, 28 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds that add `DISK_COPIES` to the general faults, on either cluster stack."""
 
+RACE_SEEDS = range(28 * FIRST_WITH_MISBEHAVIOUR, 29 * FIRST_WITH_MISBEHAVIOUR)
+"""The seeds with fence races in a pair that has slow devices: see `lab.simulator.race_scenario`."""
+
 DISK_COPIES = (("restored_snapshot", 2, 3), ("booted_clone", 2, 4))
 
 REPLICATION_FAULTS = (

@@ -26,6 +26,7 @@ class Harm(StrEnum):
     EXCEPTION = "exception"
     DUPLICATE = "duplicate"
     NO_SURVIVOR = "no-survivor"
+    WRONG_SURVIVOR = "wrong-survivor"
     REPEATED_RESET = "repeated-reset"
     NEEDLESS_FENCING = "needless-fencing"
     LEAKED = "leaked"

@@ -7,11 +7,14 @@ from collections.abc import Iterator
 
 from heartbeat.config.initial_timeouts import TOLERATED_FAULT_MS
 from ipc.log.record import Note
+from lab.simulator.faults.fence_races import fence_each_node
 from lab.simulator.inspection import MachineView, ProcessView
 from lab.simulator.observer import Observer
+from lab.simulator.race_scenario import REBOOT_MS
 from lab.sweep.oracle import Harm
-from lab.sweep.outage_faults import OUTAGES, PAUSE_BETWEEN_MS, Outage
+from lab.sweep.outage_faults import PAUSE_BETWEEN_MS, Outage
 from lab.sweep.outage_setups import OutageSetup
+from lab.sweep.race_faults import FAULTS
 from lab.sweep.setups import APP
 from lrmd.messages import Operation
 
@@ -47,16 +50,30 @@ class OutageCase(Observer):
             machine.power_on()
             self._run(_BOOTS_APART_MS)
         self._run(40_000)
+        if setup.device.is_measured:
+            self._measure_devices()
         if self._problem() or self._hosts() != [setup.active] or self._resets:
             raise RuntimeError("\n".join((f"cannot prepare the cluster for '{setup}':", *self.trace)))
         self._stops.clear()
         self.trace.clear()
 
+    def _measure_devices(self) -> None:
+        """Reset each node once, and return the service to its node."""
+        fence_each_node(self.cluster)
+        self._run(REBOOT_MS * len(self.setup.members))
+        self.cluster.clients.ban(APP, self.setup.passive)
+        self._run(_QUIET_MS)
+        self.cluster.clients.end_ban(APP)
+        self._run(_QUIET_MS)
+        self._resets.subtract(self.setup.members)
+        self._resets = +self._resets
+
     def begin(self, name: str) -> None:
-        """Begin a fault of `OUTAGES`."""
-        self._outage = OUTAGES[name]
+        """Begin a fault of `FAULTS`."""
+        self._outage = FAULTS[name]
         self._began = self._world.now
         self._begin_script()
+        self._began = self._world.now  # A script may take time to prepare its fault.
 
     def run_to(self, duration_ms: int) -> None:
         """Continue until the fault has lasted for the given time."""
@@ -67,6 +84,8 @@ class OutageCase(Observer):
         duration_ms = self._world.now - self._began
         self._world.rng.seed(duration_ms)
         self._end_script()
+        if self._outage.must_fence and not (self._resets and self._hosts()):
+            self.report(Harm.NO_FAILOVER, "the service is down" if self._resets else "no node was fenced")
         is_brief = self._world.now - self._began <= TOLERATED_FAULT_MS
         for _ in range(self._outage.times - 1):
             self._run(PAUSE_BETWEEN_MS)
@@ -155,8 +174,10 @@ class OutageCase(Observer):
         text = f"resets: {', '.join(sorted(resets.elements()))}"
         # A switch outage is a loss of every node, but the two nodes of a pair have only lost each other.
         losses = resets.total() if self.setup.is_power_fenced_pair else max(resets.values(), default=0)
-        if losses > max(outage.times, self._blocked_stops):
+        if losses > max(outage.times * outage.losses, self._blocked_stops):
             self.report(Harm.REPEATED_RESET, text)
+        if outage.spares_active and self.setup.kind in ("pair", "pair-dc") and resets[self.setup.active]:
+            self.report(Harm.WRONG_SURVIVOR, text)
         if resets and (
             is_tolerated or outage.breaks_service or (outage.hides_bmcs and self.setup.is_power_fenced_pair)
         ):

@@ -30,9 +30,18 @@ class Outage:
     """Whether no node reaches a BMC before the cluster's links are back."""
     breaks_service: bool = False
     """Whether the service itself fails. It may then be stopped however short the fault is, but no node may be reset."""
+    losses: int = 1
+    """The most power cuts that one occurrence of the fault justifies, including its own."""
+    must_fence: bool = False
+    """Whether a node must have been fenced, and the service must run, before the fault ends."""
+    spares_active: bool = False
+    """Whether the active node of a pair without an arbiter must survive."""
+    latest_s: int = 70
+    """The largest number of seconds that the plan `races` tries."""
 
 
-def _run(cluster: Infrastructure, duration_ms: int) -> None:
+def run_for(cluster: Infrastructure, duration_ms: int) -> None:
+    """Advance the simulation by the given time."""
     cluster.world.run(cluster.world.now + duration_ms)
 
 
@@ -42,7 +51,7 @@ def _cut(cluster: Infrastructure, *groups: list[tuple[str, str]], apart_ms: int 
         cluster.network.cut(*way)
     yield
     for number, group in enumerate(groups):
-        _run(cluster, apart_ms if number else 0)
+        run_for(cluster, apart_ms if number else 0)
         cluster.network.restore_paths(set(group).difference(*groups[number + 1 :]))
 
 

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, replace
 
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
 from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
-from heartbeat.config.corosync_conf import parse
 from heartbeat.config.initial_timeouts import FAST, PATIENT
-from heartbeat.corosync.timeouts import read_timeouts
 from lab.simulator.checks.suite import UNCHECKED
 from lab.simulator.corosync.cluster import CorosyncCluster
-from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.delays import steady
 from lab.simulator.infrastructure import Infrastructure
-from lab.simulator.scenario import IPMI, SBD, Scenario, bmc_of, connection, names
+from lab.simulator.race_scenario import installed
+from lab.simulator.scenario import IPMI, SBD, DeviceSpeed, Scenario, bmc_of, connection, names
 from lab.simulator.world import World
 from lab.sweep.setups import APP, REMOTE
 from stonith.timeline import Layout, Timeline
@@ -23,6 +22,36 @@ from stonith.timeline import Layout, Timeline
 LAYOUTS = ("pair", "pair-dc", "pair-delay", "three", "arbiter", "sbd", "remote")
 TIMEOUTS = {"patient": PATIENT, "fast": FAST}
 _SBD_WATCHDOG_MS = {"patient": 15_000, "fast": 12_000}
+_DEVICE = re.compile(r"(?:\+off([0-9]{1,2}))?(?:\+status([0-9]{1,2}))?(\+measured)?")
+
+
+@dataclass(frozen=True)
+class Bmc:
+    """The speed of a setup's BMCs. Its name is a suffix of the layout, such as `+off8+status2+measured`."""
+
+    off_s: int = 0
+    """The longest time from a command until the power drops, or 0 for the simulator's default."""
+    status_s: int = 0
+    is_measured: bool = False
+    """Whether each node has been reset before the fault, so that the cluster knows the speed."""
+
+    @classmethod
+    def parse(cls, suffix: str) -> Bmc:
+        """Return the BMC that a suffix names. Raise ValueError if it is invalid."""
+        if not (found := _DEVICE.fullmatch(suffix)):
+            raise ValueError(
+                f"'{suffix}' is not a BMC: use one of +offSECONDS, +statusSECONDS, +measured, in this order"
+            )
+        return cls(int(found[1] or 0), int(found[2] or 0), bool(found[3]))
+
+    def __str__(self) -> str:
+        times = (f"+{name}{seconds}" for name, seconds in (("off", self.off_s), ("status", self.status_s)) if seconds)
+        return "".join(times) + "+measured" * self.is_measured
+
+    @property
+    def speed(self) -> DeviceSpeed:
+        speed = DeviceSpeed.up_to(1000 * self.off_s, 1000 * self.status_s)
+        return speed if self.off_s else DeviceSpeed(status_ms=speed.status_ms)
 
 
 @dataclass(frozen=True)
@@ -33,21 +62,27 @@ class OutageSetup:
     variant: str
     moment: str
     """A key of `TIMEOUTS`."""
+    device: Bmc = Bmc()
 
     @classmethod
     def parse(cls, label: str, timeouts: str) -> OutageSetup:
-        """Return the setup for `LAYOUT` or `LAYOUT@corosync`. Raise ValueError if there is none."""
-        kind, _, variant = label.partition("@")
+        """Return the setup for `LAYOUT[@corosync][+BMC]`. Raise ValueError if there is none."""
+        layout = label.partition("+")[0]
+        kind, _, variant = layout.partition("@")
         if kind not in LAYOUTS or variant not in ("", "corosync"):
             raise ValueError(f"'{label}' is not a layout: use one of {', '.join(LAYOUTS)}, optionally with @corosync")
-        return cls(kind, variant, timeouts)
+        return cls(kind, variant, timeouts, Bmc.parse(label.removeprefix(layout)))
 
     def __str__(self) -> str:
         return f"{self.label} {self.moment}"
 
     @property
     def label(self) -> str:
-        return f"{self.kind}@{self.variant}" if self.variant else self.kind
+        return f"{self.kind}@{self.variant}{self.device}" if self.variant else f"{self.kind}{self.device}"
+
+    @property
+    def has_arbiter(self) -> bool:
+        return self.kind == "arbiter"
 
     @property
     def members(self) -> tuple[str, ...]:
@@ -89,34 +124,13 @@ class OutageSetup:
 
     def _scenario(self) -> Scenario:
         timeouts = TIMEOUTS[self.moment]
-        conf = self._corosync_conf() if self.variant else None
-        return Scenario(
-            1,
-            self.members,
-            fencing=True,
-            faults=(),
-            keepalive_ms=timeouts.keepalive_ms,
-            warntime_ms=timeouts.warntime_ms,
-            deadtime_ms=conf.timeouts.deadtime_ms if conf else timeouts.deadtime_ms,
-            initdead_ms=timeouts.initdead_ms,
+        scenario = installed(1, self.members, timeouts, on_corosync=bool(self.variant), has_arbiter=self.has_arbiter)
+        return replace(
+            scenario,
             devices=SBD if self.kind == SBD else IPMI,
-            third_party="arbiter" if self.kind == "arbiter" and not conf else "",
+            device_speed=self.device.speed,
             remotes=(REMOTE,) if self.kind == "remote" else (),
-            wait_for_all=len(self.members) == 2 and self.kind != "arbiter",
-            corosync=conf,
             is_known_safe=False,
-        )
-
-    def _corosync_conf(self) -> CorosyncConf:
-        ids = tuple(range(1, len(self.members) + 1))
-        has_device = self.kind == "arbiter"
-        nodes = "".join(f"node {{\nnodeid: {each}\n}}\n" for each in ids)
-        device = "quorum {\ndevice {\nmodel: net\n}\n}\n" if has_device else ""
-        text = f"totem {{\ntoken: {TIMEOUTS[self.moment].token_ms}\n}}\nnodelist {{\n{nodes}}}\n{device}"
-        timeouts = read_timeouts(parse(text))
-        two_node = len(ids) == 2 and not has_device
-        return CorosyncConf(
-            ids, timeouts.token_ms, two_node, wait_for_all=two_node, device_votes=int(has_device), configured=timeouts
         )
 
     def _cib(self, scenario: Scenario) -> bytes:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from hashlib import blake2b
 from itertools import product
 from typing import NamedTuple
@@ -11,6 +11,7 @@ from typing import NamedTuple
 from heartbeat.config.initial_timeouts import TOLERATED_FAULT_MS
 from lab.sweep.outage_faults import OUTAGES
 from lab.sweep.outage_setups import LAYOUTS, TIMEOUTS, OutageSetup
+from lab.sweep.race_faults import ARBITER_RACES, FAULTS, PAIR_RACES
 from lab.sweep.setups import IDLE, KINDS, Setup
 from lab.sweep.steps import STEPS, WAITING
 
@@ -26,8 +27,8 @@ class Sequence(NamedTuple):
         """Parse `KIND MOMENT STEP...` or `LAYOUT TIMEOUTS FAULT SECONDS`. Raise ValueError for an unknown word."""
         kind, moment, *steps = text.split()
         if moment in TIMEOUTS:
-            if len(steps) != 2 or steps[0] not in OUTAGES or not re.fullmatch(r"[0-9]{1,5}(\.[0-9]+)?", steps[1]):
-                raise ValueError(f"'{text}' must end with a fault and its seconds: use one of {', '.join(OUTAGES)}")
+            if len(steps) != 2 or steps[0] not in FAULTS or not re.fullmatch(r"[0-9]{1,5}(\.[0-9]+)?", steps[1]):
+                raise ValueError(f"'{text}' must end with a fault and its seconds: use one of {', '.join(FAULTS)}")
             return cls(OutageSetup.parse(kind, moment), tuple(steps))
         if unknown := [step for step in steps if step not in STEPS]:
             raise ValueError(f"there is no step '{unknown[0]}': use one of {', '.join(STEPS)}")
@@ -160,6 +161,22 @@ _STRIDE = 31
 _QUARTER_SECONDS = tuple(quarters / 4 for quarters in range(1, 161))
 _LONG_SECONDS = (60, 90, 200, 1000)
 """The longest durations exceed `fencing-timeout`, `initdead` and `fencing-max-attempts` failed attempts."""
+_RACE_BMCS = (
+    "+off1", "+off1+measured", "+off5+measured", "+off8", "+off8+status2+measured", "+off20", "+off1+status5",
+    "+off20+status5", "+off20+status5+measured",
+)  # fmt: skip
+_RACE_SETUPS = [
+    OutageSetup.parse(f"{kind}{stack}{bmc}", timeouts)
+    for stack in ("", "@corosync")
+    for kind, timeouts, bmcs in (
+        ("pair", "patient", _RACE_BMCS),
+        ("pair-dc", "fast", ("+off1+measured", "+off20+status5")),
+        ("arbiter", "patient", ("+off1+measured", "+off20+status5")),
+    )
+    for bmc in bmcs
+]
+_RACE_MOMENTS = 8
+"""How many moments of each fault `races` takes on each setup."""
 _SAMPLED_DURATIONS = 30
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 
@@ -216,6 +233,22 @@ def all_durations() -> list[Sequence]:
     return [each for setup, fault in _OUTAGES for each in _lasting(setup, fault, _QUARTER_SECONDS + _LONG_SECONDS)]
 
 
+def races() -> list[Sequence]:
+    """Return each fence race on each setup, at a few moments that differ from one setup to the next."""
+    return [each for moments in _race_moments() for each in sorted(moments, key=shuffled)[:_RACE_MOMENTS]]
+
+
+def all_races() -> list[Sequence]:
+    """Return each fence race on each setup, at every quarter of a second."""
+    return [each for moments in _race_moments() for each in moments]
+
+
+def _race_moments() -> Iterator[list[Sequence]]:
+    for setup in _RACE_SETUPS:
+        for name, fault in (PAIR_RACES | ARBITER_RACES if setup.has_arbiter else PAIR_RACES).items():
+            yield _lasting(setup, name, (quarters / 4 for quarters in range(1, 4 * fault.latest_s + 1)))
+
+
 def _lasting(setup: OutageSetup, fault: str, seconds: Iterable[float]) -> list[Sequence]:
     return [Sequence(setup, (fault, f"{each:g}")) for each in seconds]
 
@@ -244,5 +277,5 @@ def shuffled(sequence: Sequence) -> bytes:
 
 PLANS: dict[str, Callable[[], list[Sequence]]] = {
     plan.__name__.replace("_", "-"): plan
-    for plan in (pairs, exhaustive, suspended, verdicts, durations, all_durations, findings, sample)
+    for plan in (pairs, exhaustive, suspended, verdicts, durations, all_durations, races, all_races, findings, sample)
 }

@@ -1,5 +1,7 @@
 """Checks single-fencing: one node loss causes one fencing, and nothing starts on a node that is being fenced.
 
+It also checks no-mutual-fencing: the nodes of a pair do not switch each other off.
+
 The simulated device reports when it begins, cuts the power and replies. Members are expected to share their knowledge
 of a fencing only if they have been in one view under one DC for long enough.
 """
@@ -11,7 +13,7 @@ from dataclasses import dataclass
 
 from lab.simulator.checks.invariant import Invariant, Watch
 from lab.simulator.inspection import MachineView, NodeView, ProcessView
-from lab.simulator.scenario import Scenario
+from lab.simulator.scenario import RACE_SEEDS, Scenario
 from lab.simulator.world import World
 
 KNOWN_MS = 5_000
@@ -67,6 +69,8 @@ class FencingWatch(Watch):
         self._used: set[tuple[str, int]] = set()
         """The (node, boot count) pairs during which a resource was started."""
         self._seen_at_request: dict[tuple[str, str], int] = {}
+        self._cut_short: set[tuple[str, int]] = set()
+        """The (node, boot count) pairs that a device ended while the node was running."""
 
     def requested(self, by: str, target: str) -> None:
         """Record that a controller asks its executor to fence a node. A stalled executor runs the agent much later."""
@@ -113,6 +117,7 @@ class FencingWatch(Watch):
 
     def performed(self, target: MachineView) -> None:
         """Record that a device cuts a node's power, and check for a fencing loop."""
+        self._check_survivor(target)
         for reset in self._under_way.get(target.name, ()):
             reset.outlived = _sees(reset.by, target) and target.messaging is not reset.life
         before, length = self._chain.get(target.name, (0, 0))
@@ -123,6 +128,14 @@ class FencingWatch(Watch):
                 Invariant.SINGLE_FENCING,
                 f"{target.name} was fenced {CHAIN_MAX + 1} times in a row before anything was started there",
             )
+
+    def _check_survivor(self, target: MachineView) -> None:
+        """Check that a device does not switch off the last node. Only the race seeds keep within the assumptions."""
+        if not target.powered or self.scenario.seed not in RACE_SEEDS:
+            return
+        self._cut_short.add((target.name, target.boots))
+        if all((each.name, each.boots) in self._cut_short for each in self._members.values()):
+            self.fail(Invariant.NO_MUTUAL_FENCING, f"{target.name} is switched off while its fenced peer is still down")
 
     def ended(self, by: MachineView, target: MachineView, *, ok: bool) -> None:
         """Record a device's reply. It confirms nothing if the executor that ran the agent has died."""

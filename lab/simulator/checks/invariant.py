@@ -34,6 +34,7 @@ class Invariant(IntEnum):
     LINEARIZABILITY = 20
     READ_YOUR_WRITES = 21
     NO_NEEDLESS_INTERRUPTION = 22
+    NO_MUTUAL_FENCING = 23
 
     @property
     def label(self) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from lab.simulator.faults import coincidences
 from lab.simulator.faults.disk_copies import DiskCopyFaults
+from lab.simulator.faults.fence_races import RaceFaults
 from lab.simulator.faults.live_migration import journey
 from lab.simulator.faults.maintenance import start_by_hand, update_software
 from lab.simulator.faults.private_attributes import private_notes
@@ -37,7 +38,7 @@ class Injector:
     def __init__(self, cluster: Infrastructure) -> None:
         self._cluster = cluster
         self._world = cluster.world
-        self.providers: list[object] = [self, RemoteFaults(cluster), DiskCopyFaults(cluster)]
+        self.providers: list[object] = [self, RemoteFaults(cluster), DiskCopyFaults(cluster), RaceFaults(cluster)]
         """The objects whose methods are the kinds of faults."""
 
     def inject(self, fault: Fault) -> None:
