@@ -2,7 +2,7 @@
 
 from heartbeat.events import AskArbiter, Effect
 from heartbeat.messages import Member, Quorum, QuorumChanged, View
-from heartbeat.packets import NO_ARBITER, Heartbeat, view_id
+from heartbeat.packets import COUNTS_ON_ARBITER, NO_ARBITER, Heartbeat, view_id
 from heartbeat.protocol_timeouts import Timing
 from heartbeat.quorum.votes import QuorumCore
 from heartbeat.supervision.events import ToController
@@ -360,6 +360,7 @@ class QuorumState:
             starter_reaches=decided or self._ping_node.allows_lone_start(now),
             reached_since=Milliseconds(0) if decided else self._reached_since(now),
             has_link=self._has_link,
+            peer_needs_vote=self._follows() or self._vote.agreed_stance == COUNTS_ON_ARBITER,
         )
         return self._core.result(silent_since, now, known)
 

@@ -151,7 +151,7 @@ class QuorumCore:
         survives = absent[0] in self._partners
         basis: QuorumBasis = "two_node" if survives else "alone"
         since = self._partners_since if survives else 0
-        is_chosen = known.vote == "given"
+        is_chosen = known.vote == "given" and known.peer_needs_vote
         return Quorum(True, basis, votes, expected, config_writes=survives, undisputed=is_chosen, history_since=since)
 
     def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Evidence) -> str:

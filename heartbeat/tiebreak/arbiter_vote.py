@@ -30,6 +30,8 @@ class ArbitersVote:
         self._state: VoteState = "open"
         self._heard_at: Milliseconds | None = None
         self._asks_since: Milliseconds | None = None
+        self._claim_heard = True
+        """Whether the peer knows that this node relies on the arbiter. A pause of this node does not change that."""
         self.start_incarnation()
 
     def start_incarnation(self) -> None:
@@ -42,9 +44,8 @@ class ArbitersVote:
         self._asks_since = None
         self.stance: int = COUNTS_ON_ARBITER if self.configured else NO_ARBITER
         """The arbiter mode that heartbeats advertise."""
-        self._claimed_by: int | None = 0
+        self._claimed_by: int | None = 0 if self._claim_heard else None
         """The first heartbeat that reported the arbiter as reachable again, or None if none has been sent."""
-        self._claim_heard = True
         self._other: int | None = None
 
     def is_silent(self, now: Milliseconds) -> bool:

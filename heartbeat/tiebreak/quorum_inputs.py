@@ -45,6 +45,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """The time since which a link has been open and a ping address has been continuously reachable."""
     has_link: bool = True
     """Whether a link is open. Without one, the silence of the peer proves nothing."""
+    peer_needs_vote: bool = True
+    """Whether the peer knows that this node relies on the arbiter. Otherwise it may continue without the vote."""
 
 
 NOTHING = Evidence()
