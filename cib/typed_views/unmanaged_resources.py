@@ -10,10 +10,9 @@ from collections.abc import Collection
 
 from cib.configuration import cluster_options, nodes, parts_among
 from cib.document import Document
-from cib.tree.nvpairs import values_of
+from cib.typed_views.inherited_meta import inherited_meta
 from cib.values.attribute_names import base_name
 from cib.values.scalars import boolean_or
-from cib.values.xml_element_interface import Element
 
 
 def unmanaged_among(document: Document, node: str, names: Collection[str]) -> frozenset[str]:
@@ -28,23 +27,12 @@ def unmanaged_among(document: Document, node: str, names: Collection[str]) -> fr
 
 def unmanaged(document: Document, node: str) -> frozenset[str]:
     """Return the ids of the primitives and bundles that are unmanaged or in maintenance on a node."""
-    section = document.section("resources")
-    if section is None:
-        return frozenset()
-    options = cluster_options(document)
+    metas = inherited_meta(document)
     by_node = {each.uname: each.attributes for each in nodes(document)}.get(node, {})
-    resources = [*section.iterdescendants("primitive"), *section.iterchildren("bundle")]
-    if options.maintenance_mode or boolean_or(by_node.get("maintenance"), default=False):
-        return frozenset(each.get("id", "") for each in resources)
-    defaults = document.section("rsc_defaults")
-    general = values_of([defaults], "meta_attributes") if defaults is not None else {}
-    return frozenset(each.get("id", "") for each in resources if not _is_managed(each, section, general))
+    if cluster_options(document).maintenance_mode or boolean_or(by_node.get("maintenance"), default=False):
+        return frozenset(metas)
+    return frozenset(name for name, meta in metas.items() if not _is_managed(meta))
 
 
-def _is_managed(resource: Element, resources: Element, general: dict[str, str]) -> bool:
-    """Return whether a resource is managed. Its meta attributes override its parents', which override the defaults."""
-    parents = [resource]
-    while (parent := parents[-1].getparent()) is not None and parent is not resources:
-        parents.append(parent)
-    meta = {**general, **values_of(parents, "meta_attributes")}
+def _is_managed(meta: dict[str, str]) -> bool:
     return boolean_or(meta.get("is-managed"), default=True) and not boolean_or(meta.get("maintenance"), default=False)
