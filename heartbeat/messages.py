@@ -6,6 +6,7 @@ from typing import Literal
 import msgspec
 
 from heartbeat.file_changes import NarrowPath, RefusedSender, ReloadResult, TakeFiles, WaitingLink
+from heartbeat.lease_terms import Lease, LeaseRequest
 from ipc.supervision import Attach, SupervisorToChild
 from ipc.time_units import Milliseconds
 
@@ -136,6 +137,8 @@ class Welcome(msgspec.Struct, frozen=True, tag=True):
     """The time of the most recent loss of a node in `lost`."""
     stop_failed: tuple[str, ...] = ()
     """Lost nodes that reported that they could not stop all their resources."""
+    lease: Lease | None = None
+    """See `ViewInstalled.lease`."""
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
@@ -149,6 +152,8 @@ class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
     """The time at which the failure detector first reported a node in `lost`, or 0 if none was lost."""
     deaf: tuple[Deaf, ...] = ()
     """The failed (receiver, sender) paths that explain the loss of nodes that this node can still reach."""
+    lease: Lease | None = None
+    """The fencing lease, if the view lacks the other node of a pair and the two nodes have agreed on one."""
 
 
 def unheard(node: str, deaf: Iterable[Deaf]) -> str:
@@ -340,6 +345,10 @@ class StillHere(msgspec.Struct, frozen=True, tag=True):
     """The name of the DC, or an empty string if none is known."""
     down: tuple[str, ...] = ()
     """The absent nodes that the CIB records as fenced or cleanly stopped."""
+    lease: LeaseRequest | None = None
+    """The terms that this node requests for the fencing lease of a pair."""
+    lease_released_in: int = 0
+    """The current view number of a pair, or 0 while a job or a command of a fence race is pending."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):

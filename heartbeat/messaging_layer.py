@@ -8,6 +8,8 @@ from abc import ABC, abstractmethod
 from enum import Enum
 from typing import Generic, TypeVar
 
+from msgspec.structs import replace
+
 from heartbeat.events import Booted, DurableState, LayerEffect, PromiseReset, RebootNode
 from heartbeat.file_changes import WatchdogNow
 from heartbeat.identity.admission import Admission
@@ -32,6 +34,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.packets import Denial
+from heartbeat.quorum.fence_lease import FenceLease
 from heartbeat.quorum.watchdog_fencing import VOTERS_MIN, PeerPromises, ResetPromise
 from heartbeat.supervision.events import (
     Begin,
@@ -99,6 +102,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._is_awaited_report_due = False
         self._promise = promise
         self._peer_promises = PeerPromises()
+        self._fence_lease = FenceLease(name)
         self._resets_reported: tuple[SelfReset, ...] = ()
         self._predecessor_alive = False
         self._peer_states: dict[Member, PeerState] = {}
@@ -130,6 +134,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @abstractmethod
     def _voters(self) -> tuple[str, ...]:
         """The nodes that count towards quorum."""
+
+    @property
+    @abstractmethod
+    def _acknowledgement_age_ms(self) -> int:
+        """The greatest age of this node's last acknowledged message when deadtime begins to run."""
 
     @abstractmethod
     def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
@@ -325,6 +334,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def _on_keepalive(self, message: StillHere) -> None:
         self._promise.wanted, self._dc = message.self_resets, message.dc
         self._is_awaited_report_due = True
+        self._fence_lease.request(message.lease, self._settings.deadtime_ms, self._acknowledgement_age_ms)
+        self._fence_lease.release(message.lease_released_in, self.view, self._voters)
         members = self.view.names if self.view is not None and message.down else ()
         down = tuple(name for name in message.down if name not in members)
         self._admission.set_cluster_state(down, fencing=message.fencing)
@@ -352,6 +363,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._lifecycle = Lifecycle.LIVING
         self._me = Member(self._name, generation)
         self._promise.start_incarnation()
+        self._fence_lease.start_incarnation(self._me)
         self._peer_states.clear()
         note = Note(
             "info",
@@ -451,6 +463,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             lost=lost,
             lost_at=lost_at,
             stop_failed=self._draining.stop_failed(self._departed.known_down(view)),
+            lease=self._fence_lease.hand_out(view, self._voters),
         )
         return [ToController(welcome)]
 
@@ -469,6 +482,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         not know yet.
         """
         view = message.view
+        message = replace(message, lease=self._fence_lease.hand_out(view, self._voters))
         company = self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
         return [TellExecutor(ViewState(view.number, self._me.generation)), ToController(message), *company]
 

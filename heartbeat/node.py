@@ -238,6 +238,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _voters(self) -> tuple[str, ...]:
         return self._quorum_state.nodes
 
+    @property
+    def _acknowledgement_age_ms(self) -> int:
+        return self._timing.keepalive_ms  # Deadtime counts from the last heartbeat, which acknowledges the one before.
+
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """Return the answer to StatusQuery, with the state of the arbiter."""
         return replace(super().status(pid, links, now), is_arbiter_silent=self._quorum_state.is_arbiter_silent(now))
@@ -431,6 +435,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             reaches=self._quorum_state.reaches(now),
             quorate=self.quorum.quorate,
             origin=self._identity.origin,
+            lease=self._fence_lease.message(self._voters, now),
         )
         beat = self._announcer.next_heartbeat(self._advertised_state(), aside, now)
         self._promise.sent(self._announcer.sequence, now)
@@ -463,6 +468,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             ready=self._is_ready,
             controller=self._supervisor.controller,
             resets_after_ms=self._promise.advertised_ms,
+            lease=self._fence_lease.news,
         )
 
     # the peers
@@ -513,6 +519,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             *self._note_without_vote(heartbeat.sender.name),
             *self._quorum_state.on_heartbeat(heartbeat, now),
         ]
+        self._fence_lease.receive(heartbeat.sender, heartbeat.lease, self.view, self._voters, now)
         return [*effects, *self._membership_effects(self._membership.on_heartbeat(heartbeat, changed, now), now)]
 
     def _on_crash_announcement(self, word: LastWord, now: Milliseconds) -> list[Effect]:

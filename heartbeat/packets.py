@@ -9,6 +9,7 @@ from typing import Literal
 import msgspec
 
 from heartbeat.file_changes import NarrowPath
+from heartbeat.lease_terms import LeaseMessage
 from heartbeat.messages import Engine, Member, PeerState, View
 from heartbeat.session.messages import FallbackPacket
 
@@ -137,6 +138,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     (`heartbeat.views.protocol_versions`).
     """
     origin: Origin | None = None
+    lease: LeaseMessage | None = None
 
     @property
     def is_goodbye(self) -> bool:

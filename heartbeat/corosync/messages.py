@@ -2,6 +2,7 @@
 
 import msgspec
 
+from heartbeat.lease_terms import LeaseMessage
 from heartbeat.messages import Member, PeerState
 from heartbeat.packets import Denial, Origin
 from heartbeat.session.messages import FallbackPacket
@@ -79,6 +80,7 @@ class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
     """The incarnations in the group with which the sender will not form a view."""
     understands: int = 0
     """The sender's feature level, as in a heartbeat."""
+    lease: LeaseMessage | None = None
 
 
 class Goodbye(msgspec.Struct, frozen=True, tag="g", array_like=True):

@@ -60,6 +60,7 @@ from heartbeat.messages import (
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import FEATURE_LEVEL, Denial, LastWord
+from heartbeat.quorum.fence_lease import LeaseNews
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
     CloseLink,
@@ -144,6 +145,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """This process's identity in the group, known once its first status message has been delivered."""
         self._standing: Standing | None = None
         """The last status message sent."""
+        self._lease_news: LeaseNews | None = None
         self._turn_ends_with = 0
         """The sequence number of the status message whose delivery ends the current round, or 0."""
         self._rounds = Rounds(self._timeouts.keepalive_ms)
@@ -197,6 +199,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     @property
     def _voters(self) -> tuple[str, ...]:
         return self._promises.synced.nodes or self._listed
+
+    @property
+    def _acknowledgement_age_ms(self) -> int:
+        return round(2 * IDLE_INTERVALS * self._timeouts.keepalive_ms)
 
     def _members_states(self) -> list[tuple[Member, PeerState]]:
         said = {standing.sender: standing.controller for standing in self._views.peers.values()}
@@ -469,6 +475,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return notes
             self._peers_changed = True
             self._promise.record_acknowledgement(standing, self._me)
+            self._fence_lease.receive(standing.sender, standing.lease, self.view, self._voters, now)
             promised = self._peer_promises.given
             self._peer_promises.record_heartbeat(standing, self.view)
             self._owes_answer |= self._peer_promises.given != promised
@@ -567,7 +574,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         last = self._standing
         news = (self._views.proposal, self._supervisor.controller, self._promise.advertised_ms, self._current_denials())
         sent = last and (last.proposal, last.controller, last.resets_after_ms, last.denials)
-        if sent == news and not self._owes_answer:
+        if sent == news and not self._owes_answer and self._lease_news == self._fence_lease.news:
             return []
         return [Multicast(self._next_status_message(now))]
 
@@ -587,7 +594,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             origin=self._identity.origin,
             denials=self._current_denials(),
             understands=FEATURE_LEVEL,
+            lease=self._fence_lease.message(self._voters, now),
         )
+        self._lease_news = self._fence_lease.news
         self._owes_answer = False
         self._promise.sent(self._standing.sequence, now)
         return self._standing

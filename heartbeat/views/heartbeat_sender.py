@@ -3,9 +3,11 @@
 import msgspec
 
 from heartbeat.events import SendDatagram
+from heartbeat.lease_terms import LeaseMessage
 from heartbeat.messages import Member, PeerState
 from heartbeat.packets import FEATURE_LEVEL, Heartbeat, NodeStatus, Origin, ViewId
 from heartbeat.protocol_timeouts import Timing
+from heartbeat.quorum.fence_lease import LeaseNews
 from heartbeat.views import protocol_versions
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
@@ -24,6 +26,7 @@ class AdvertisedState(msgspec.Struct, frozen=True):
     ready: bool
     controller: PeerState
     resets_after_ms: int = 0
+    lease: LeaseNews | None = None
 
 
 class HeartbeatExtras(msgspec.Struct, frozen=True):
@@ -35,6 +38,7 @@ class HeartbeatExtras(msgspec.Struct, frozen=True):
     reaches: bool = False
     quorate: bool = False
     origin: Origin | None = None
+    lease: LeaseMessage | None = None
 
 
 class Announcer:
@@ -135,6 +139,7 @@ class Announcer:
             oldest=protocol_versions.OLDEST,
             newest=protocol_versions.NEWEST,
             origin=aside.origin,
+            lease=aside.lease,
         )
         return SendDatagram((), heartbeat)
 
