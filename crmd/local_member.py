@@ -42,6 +42,7 @@ from crmd.member.local_fencer import FencingOver, LocalFencer
 from crmd.member.local_resource_stop import LEAVE_TIMER, LOCAL_STOP_TIMER
 from crmd.member.lost_peer import LostPeer
 from crmd.member.membership import KnownMembership, describe_view
+from crmd.member.power_off_recorder import PowerOffRecorder
 from crmd.member.reachability_probes import PING_TIMER, Pings
 from crmd.member.remote_connections import LINK_BEAT_TIMER, Connections
 from crmd.messages import (
@@ -175,6 +176,7 @@ class LocalMember:
         )
         follower.start_state, follower.action_limit = settings.start_state, settings.action_limit
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
+        self._power_off_times = PowerOffRecorder(outbox, cib, self.local_replica, settings.power_off_times)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
         self._device_queries = DeviceQueries(outbox, me, cib, node.open_orders)
         self.files = LocalFiles(outbox)
@@ -200,6 +202,10 @@ class LocalMember:
         self.lost_peer.review({})
         self.private.advance(now)
         self.clients.advance(now)
+        while self.local_fencer.measurements:
+            self._power_off_times.record(self.local_fencer.measurements.pop(0))
+        if self.follower.serving:
+            self._power_off_times.advance(self.follower.term, now)
 
     # views
 

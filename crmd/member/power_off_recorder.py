@@ -67,6 +67,8 @@ class PowerOffRecorder:
         outdated = [name for name in sorted({*published, *records}) if published.get(name) != records.get(name)]
         if outdated:
             self._replica.write(NodeWrite(), tuple(publish_request(name, records.get(name)) for name in outdated), now)
+            # In a patch shared with this write, the DC's record of the fencing would abort its own transition.
+            self._replica.commit(now)
 
     def _pair(self) -> set[str]:
         """Return the names of both voters in lower case, or nothing if the cluster is not a pair."""
