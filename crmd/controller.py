@@ -109,6 +109,7 @@ from heartbeat.messages import (
     Delivered,
     HeartbeatToController,
     Member,
+    MembersSilent,
     NodeList,
     NodesAwaited,
     NodesEmptying,
@@ -226,7 +227,7 @@ class Controller:
         cib, membership = self._member.cib, self._member.membership
         absent = sorted({*cib.voters, *membership.generations}.difference(membership.names))
         down = tuple(name for name in absent if name in membership.left or cib.is_recorded_down(name))
-        return StillHere(self.fencing, self.counts_on_watchdogs, self.dc, down)
+        return StillHere(self.fencing, self.counts_on_watchdogs, self.dc, down, barred=self._member.local_fencer.bars)
 
     @property
     def timers(self) -> tuple[SetTimer, ...]:
@@ -281,6 +282,7 @@ class Controller:
             dc.coordinator.advice if dc is not None else {},
         )
         notices |= status_warnings.startup_notices(membership.startup_wait, membership.quorum)
+        notices |= status_warnings.bar_notices(self._member.local_fencer.bars)
         if peers := self._tcp_unavailable.peers:
             notices[self._tcp_unavailable.describe(self._me)] = Topic(TCP_UNAVAILABLE, peers)
         return notices | status_warnings.edit_notices(edits) if (edits := self.pending_edits) else notices
@@ -383,6 +385,8 @@ class Controller:
                 member.membership.draining, member.membership.stop_failed = nodes, stop_failed
                 if dc is not None:
                     dc.on_nodes_draining(nodes, now)
+            case MembersSilent(silent):
+                member.local_fencer.silence_changed(silent, now)
             case NodesAwaited():
                 member.membership.startup_wait = message
             case SelfResets(nodes):
@@ -638,6 +642,7 @@ class Controller:
                 # Prevent a pending timer from starting another election round.
                 election.leave()
                 self._outbox.cancel(LEAVE_TIMER)
+                member.local_fencer.stop_polling(now)
                 number = membership.view.number if membership.view is not None else 0
                 self._outbox.put(ToHeartbeat(member.leaving.stop_ready_message(number)))
             case FsaAction.INTEGRATE:

@@ -177,7 +177,9 @@ class LocalMember:
         follower.start_state, follower.action_limit = settings.start_state, settings.action_limit
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
         self._power_off_times = PowerOffRecorder(outbox, cib, self.local_replica, settings.power_off_times)
-        self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
+        self.fencing_checks = FencingChecks(
+            outbox, me, cib, membership, node.open_orders, self.local_fencer.power_tested
+        )
         self._device_queries = DeviceQueries(outbox, me, cib, node.open_orders)
         self.files = LocalFiles(outbox)
         self.clients = ToolRequests(
@@ -215,6 +217,7 @@ class LocalMember:
         self.cib.apply_settings(message.settings)
         self.membership.welcomed(message)
         self.local_fencer.configure(now)
+        self.local_fencer.restore_bars(message.barred, now)
         if message.view is not None:
             # Include the lost nodes, because the previous controller may have died during their stop-grace.
             view = ViewInstalled(message.view, message.quorum, message.down, message.lost, message.lost_at)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.configuration import ClusterOptions
-from heartbeat.messages import ClusterSettings, NodesAwaited, Quorum
+from heartbeat.messages import BarredDevice, ClusterSettings, NodesAwaited, Quorum
 from ipc.status_notices import CIB_EDIT, STARTUP_WAIT, Notices, Topic
+from stonith.device_bars import describe_bar
 
 PENDING_EDITS = "#cib-xml-edits"
 """The private attribute with the number of a node's pending edits of cib.xml."""
@@ -79,6 +80,15 @@ def startup_notices(wait: NodesAwaited, quorum: Quorum) -> Notices:
     if quorum.quorate or not wait.nodes:
         return {}
     return {f"The cluster is {wait.text}.": Topic(STARTUP_WAIT, wait.nodes)}
+
+
+def bar_notices(bars: Iterable[BarredDevice]) -> Notices:
+    """Return a notice for each fence device that has reported a running node as off."""
+    advice = "Correct the device or its parameters, and then run 'crm cluster fence-test'."
+    return {
+        f"The fence device {describe_bar(device, target)}. {advice}": Topic("fence-device-barred", (device, target))
+        for device, target, _ in bars
+    }
 
 
 def edit_notices(nodes: Iterable[str]) -> Notices:

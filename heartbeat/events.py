@@ -14,13 +14,7 @@ The I/O shell (the daemon or the simulator) must follow these rules:
 import msgspec
 
 from heartbeat.messages import (
-    KnownDown,
-    NodeList,
-    Reset,
-    StillHere,
-    StopReady,
-    StopWaits,
-    Transmit,
+    ControllerMessage,
 )
 from heartbeat.packets import Machine, Origin, Packet
 from heartbeat.protocol_timeouts import Timing
@@ -141,7 +135,7 @@ class Paused(msgspec.Struct, frozen=True, tag=True):
 class ControllerSaid(msgspec.Struct, frozen=True, tag=True):
     """Event: the local controller (crmd) sent a message to the heartbeat daemon."""
 
-    message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset
+    message: ControllerMessage
 
 
 class ArbiterSaid(msgspec.Struct, frozen=True, tag=True):

@@ -31,6 +31,9 @@ PeerState = Literal["up", "restarting", "emptying", "gone"]
 A node drains only if fencing is disabled.
 """
 
+BarredDevice = tuple[str, str, int]
+"""A fence device that must not be used for a target: the device, the target and a checksum of its parameters."""
+
 Deaf = tuple[str, str]
 """A (receiver, sender) pair in which the receiver gets no heartbeats from the sender."""
 
@@ -139,6 +142,8 @@ class Welcome(msgspec.Struct, frozen=True, tag=True):
     """Lost nodes that reported that they could not stop all their resources."""
     lease: Lease | None = None
     """See `ViewInstalled.lease`."""
+    barred: tuple[BarredDevice, ...] = ()
+    """The last `StillHere.barred` of the previous controller."""
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
@@ -244,6 +249,12 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
     """Lost nodes that reported that they could not stop all their resources."""
 
 
+class MembersSilent(msgspec.Struct, frozen=True, tag=True):
+    """Lists the members that have missed a few heartbeats. It is sent whenever the list changes."""
+
+    members: tuple[Member, ...] = ()
+
+
 class SelfReset(msgspec.Struct, frozen=True):
     """A node's guarantee that it will reboot itself by watchdog whenever its peers may have declared it lost.
 
@@ -292,6 +303,7 @@ HeartbeatToController = (
     | PeerProcess
     | NodesEmptying
     | NodesAwaited
+    | MembersSilent
     | SelfResets
     | SettingsChanged
     | LongPause
@@ -349,6 +361,8 @@ class StillHere(msgspec.Struct, frozen=True, tag=True):
     """The terms that this node requests for the fencing lease of a pair."""
     lease_released_in: int = 0
     """The current view number of a pair, or 0 while a job or a command of a fence race is pending."""
+    barred: tuple[BarredDevice, ...] = ()
+    """The fencer's bars, which the daemon keeps for a restarted controller."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):
@@ -369,13 +383,24 @@ class KnownDown(msgspec.Struct, frozen=True, tag=True):
     generation: int
 
 
+class MemberDown(msgspec.Struct, frozen=True, tag=True):
+    """A silent member is switched off or fenced, so the daemon need not wait for deadtime.
+
+    It is sent only in reply to `MembersSilent`, and so never to a daemon of release 1.2.
+    """
+
+    member: Member
+
+
 class Reset(msgspec.Struct, frozen=True, tag=True):
     """Reboot this node immediately, for example because a stop failed after quorum was lost."""
 
     reason: str
 
 
-ControllerToHeartbeat = Attach | Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset | TakeFiles
+ControllerMessage = Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | MemberDown | Reset
+"""The controller's messages to the messaging layer's core."""
+ControllerToHeartbeat = Attach | ControllerMessage | TakeFiles
 
 # tools -> heartbeat
 

@@ -15,9 +15,11 @@ from heartbeat.file_changes import WatchdogNow
 from heartbeat.identity.admission import Admission
 from heartbeat.identity.local_identity import LocalIdentity, Reaction
 from heartbeat.messages import (
+    BarredDevice,
     ClusterSettings,
     LinkStatus,
     Member,
+    MembersSilent,
     NodesAwaited,
     NodesEmptying,
     PeerProcess,
@@ -98,6 +100,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._departed = Departed()
         self._draining = DrainingPeers()
         self._draining_reported = NodesEmptying(())
+        self._silent_reported: tuple[Member, ...] = ()
+        self._barred: tuple[BarredDevice, ...] = ()
         self._awaited_reported: tuple[str, ...] = ()
         self._is_awaited_report_due = False
         self._promise = promise
@@ -139,6 +143,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @abstractmethod
     def _acknowledgement_age_ms(self) -> int:
         """The greatest age of this node's last acknowledged message when deadtime begins to run."""
+
+    @abstractmethod
+    def _silent_members(self, now: Milliseconds) -> tuple[Member, ...]:
+        """Return the members from which nothing has arrived for a second or so."""
 
     @abstractmethod
     def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
@@ -333,6 +341,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     def _on_keepalive(self, message: StillHere) -> None:
         self._promise.wanted, self._dc = message.self_resets, message.dc
+        self._barred = message.barred
         self._is_awaited_report_due = True
         self._fence_lease.request(message.lease, self._settings.deadtime_ms, self._acknowledgement_age_ms)
         self._fence_lease.release(message.lease_released_in, self.view, self._voters)
@@ -446,6 +455,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if event.process == "lrmd":
             return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
         self._resets_reported = ()
+        self._silent_reported = ()
         self._awaited_reported = ()
         self._peer_states = dict(self._members_states())
         lost, lost_at = self._departed.lost(view)
@@ -464,6 +474,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             lost_at=lost_at,
             stop_failed=self._draining.stop_failed(self._departed.known_down(view)),
             lease=self._fence_lease.hand_out(view, self._voters),
+            barred=self._barred,
         )
         return [ToController(welcome)]
 
@@ -505,6 +516,9 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         effects += self._confirm_identity()
         effects += self._notify_peer_states()
         effects += self._notify_startup_wait(now)
+        if (silent := self._silent_members(now)) != self._silent_reported:
+            self._silent_reported = silent
+            effects.append(ToController(MembersSilent(silent)))
         draining = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
         if draining != self._draining_reported:
             self._draining_reported = draining

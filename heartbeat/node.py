@@ -26,10 +26,12 @@ from heartbeat.events import (
 from heartbeat.identity.admission import Applicant, Rejection, reject_duplicate
 from heartbeat.messages import (
     ClusterSettings,
+    ControllerMessage,
     Delivered,
     KnownDown,
     LinkStatus,
     Member,
+    MemberDown,
     NodeList,
     NodesAwaited,
     PeerState,
@@ -103,6 +105,7 @@ from ipc.timers import SetTimer, TimerFired
 HEARTBEAT_TIMER = "heartbeat.next"
 GOODBYE_TIMER = "node.goodbye"
 FLUSH_TIMER = "node.flush"
+SILENCE_TIMER = "node.silence"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
@@ -141,6 +144,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         """The time until which a leaving DC waits for the acknowledgement of its last messages."""
         self._was_dc = False
         self._was_member = False
+        self._silent: tuple[Member, ...] = ()
         self._noted: set[Member | str] = set()
         self._strangers = IncompatiblePeers()
         self._admission.quiet_ms, self._admission.deadtime_ms = timing.quiet_ms, timing.deadtime_ms
@@ -246,6 +250,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         """Return the answer to StatusQuery, with the state of the arbiter."""
         return replace(super().status(pid, links, now), is_arbiter_silent=self._quorum_state.is_arbiter_silent(now))
 
+    def _silent_members(self, now: Milliseconds) -> tuple[Member, ...]:
+        return self._silent
+
     def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
         return NodesAwaited(self._membership.awaited, self._timing.initdead_ms)
 
@@ -281,7 +288,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case ReachChanged(has_link, pings):
                 return self._quorum_state.set_reach(now, has_link=has_link, pings=pings)
             case ArbiterSaid(answer):
-                return self._quorum_state.on_arbiter_reply(answer, now)
+                return [*self._quorum_state.on_arbiter_reply(answer, now), *self._lose_down_members(now)]
             case AddressAnswered(asked_at):
                 return self._quorum_state.address_answered(asked_at, now)
             case Persisted(token):
@@ -317,7 +324,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             # Late timers can fire in any order, and a heartbeat must never advertise an expired view.
             return [*self._timer(BOUND_TIMER, now), *self._timer(name, now)]
         if name == HEARTBEAT_TIMER:
-            return [self._heartbeat(now), SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
+            again = SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))
+            return [self._heartbeat(now), again, *self._check_silence(now)]
+        if name == SILENCE_TIMER:
+            return self._check_silence(now)
         if name == EARLY_TIMER:
             return []  # `handle` checks after every event whether an early heartbeat is due
         if name == GOODBYE_TIMER:
@@ -509,6 +519,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         known = self._detector.heard.get(heartbeat.sender.name)
         if known is not heartbeat:
             return [*noticed]
+        if heartbeat.sender in self._silent:
+            self._silent = tuple(member for member in self._silent if member != heartbeat.sender)
         self._peers_changed = (
             self._peers_changed or before is None or _controller_fields(before) != _controller_fields(heartbeat)
         )
@@ -553,6 +565,28 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             return [*noticed]
         return [*noticed, *self._membership_effects(self._membership.on_peer_lost(now), now)]
 
+    def _check_silence(self, now: Milliseconds) -> list[Effect]:
+        """Update the silent members, and set a timer if another one becomes silent before the next keepalive."""
+        members = self.view.members if self.view is not None else ()
+        limit = now - self._timing.silent_ms
+        self._silent = self._detector.silent_among(members, limit)
+        soon = self._detector.silent_among(members, limit + self._timing.keepalive_ms)
+        times = (self._detector.last_heard_of((member.name,)) for member in soon if member not in self._silent)
+        heard_at = min(filter(None, times), default=None)
+        return [] if heard_at is None else [SetTimer(SILENCE_TIMER, Milliseconds(heard_at + self._timing.silent_ms))]
+
+    def _on_member_down(self, member: Member, now: Milliseconds) -> list[Effect]:
+        if member not in self._silent or self._detector.is_superseded(member) or self.view is None:
+            return []
+        self._detector.mark_down(member.name)
+        return [*self._quorum_state.query_arbiter(now), *self._lose_down_members(now)]
+
+    def _lose_down_members(self, now: Milliseconds) -> list[Effect]:
+        """Stop waiting for the silent members that are down. A pair first needs its vote, or it would lose quorum."""
+        names = (member.name for member in self._silent if self._quorum_state.is_tie_decided(member.name))
+        noticed = [effect for name in names for effect in self._detector.lose_down(name, now)]
+        return [*noticed, *self._membership_effects(self._membership.on_peer_lost(now), now)] if noticed else []
+
     # views
 
     def _membership_effects(self, effects: list[MembershipEffect], now: Milliseconds) -> list[Effect]:
@@ -570,6 +604,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     def _installed(self, installed: Installed, now: Milliseconds) -> list[Effect]:
         view = installed.view
+        self._silent = tuple(member for member in self._silent if member in view.members)
         back = self._remember_view(view, installed.left, installed.lost, installed.detected_at)
         self._quorum_state.installed(view, installed.still_heard, self._departed.known_down(view), now)
         message = ViewInstalled(
@@ -585,6 +620,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return [*self._promises.contest(self._quorum_state.is_contested(self._promises.asked.contested))]
 
     def _out_of_view(self, reason: str, now: Milliseconds) -> list[Effect]:
+        self._silent = ()
         self._quorum_state.left_view()
         return self._notify_view_lost(reason, now)
 
@@ -616,9 +652,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     # controller, executor, supervisor
 
-    def _on_controller_message(
-        self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
-    ) -> list[Effect]:
+    def _on_controller_message(self, message: ControllerMessage, now: Milliseconds) -> list[Effect]:
         if isinstance(message, StopReady):
             self._stop_ready(message)
             self._was_dc |= message.was_dc
@@ -642,6 +676,8 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                     *self._quorum_state.known_down(self._departed.known_down(self.view), now),
                     *self._persist_contested(),
                 ]
+            case MemberDown(member):
+                return self._on_member_down(member, now)
             case Reset(reason):
                 return self._reset(reason)
 

@@ -5,6 +5,9 @@ import msgspec
 FEW_PEERS = 4
 """Up to this number of peers, no work is delayed to reduce load."""
 
+SILENT_MS = 1000
+"""A shorter silence is not worth a query of the fence devices, unless deadtime is short too."""
+
 WATCHDOG_S_MIN = 2
 """The minimum watchdog timeout. A shorter one would reboot a machine that is merely busy."""
 FEED_MS_MAX = 500
@@ -38,6 +41,11 @@ class Timing(msgspec.Struct, frozen=True):
     def quiet_ms(self) -> int:
         """The silence that shows that an incarnation has ended, if the same machine has started a new one."""
         return max(3 * self.keepalive_ms, min(5 * self.keepalive_ms, self.deadtime_ms)) // 2
+
+    @property
+    def silent_ms(self) -> int:
+        """The silence after which a member's fence devices are queried. One lost heartbeat does not reach it."""
+        return max(self.quiet_ms, min(SILENT_MS, self.deadtime_ms // 3))
 
     @property
     def resume_ms(self) -> int:

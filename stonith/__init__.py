@@ -10,6 +10,7 @@
 - `stonith.watchdog_fencing`: waiting for the target's watchdog as a last resort
 - `stonith.history`: sharing the result with all nodes
 
+`stonith.power_watch` polls the power status, to bar wrong devices and to recognise a node that is switched off.
 `stonith.timeline` calculates how long these steps take.
 
 docs/design/fencing.md describes the protocol, the timeouts and the safety argument.

@@ -13,7 +13,7 @@ GUARD_MS = 5_000
 """The extra wait beyond an agent's timeout, after which its result is considered lost."""
 
 RunEffect = RunAgent | KillAgent | SetTimer | CancelTimer
-Purpose = Literal["metadata", "query", "race", "own slot", "act", "aborted"]
+Purpose = Literal["metadata", "query", "poll", "race", "own slot", "act", "aborted"]
 
 
 @dataclass(slots=True)
@@ -25,10 +25,15 @@ class DeviceRun:
     device: Device
     action: AgentAction
     job: int
-    """The job that the call belongs to, or 0 for a shared metadata call."""
+    """The job that the call belongs to, or 0 for a shared metadata call or a poll."""
     order: RunAgent
     started: Milliseconds | None = None
     """The start time, or None while the call is queued."""
+
+    @property
+    def target(self) -> str:
+        """The node that the call is about, or an empty string."""
+        return self.order.parameters.get("nodename", "")
 
     def took_ms(self, now: Milliseconds) -> int:
         """Return the call's run time, excluding time in the queue."""
@@ -111,13 +116,13 @@ class DeviceRuns:
 
     def kill(self, job: int) -> list[RunEffect]:
         """Cancel all running and queued calls of a job."""
-        effects: list[RunEffect] = []
-        for number, run in list(self._runs.items()):
-            if run.job == job:
-                del self._runs[number]
-                if run.started is not None:
-                    effects += [CancelTimer(_guard(number)), KillAgent(number)]
-        return effects
+        numbers = [run.number for run in self._runs.values() if run.job == job]
+        return [effect for number in numbers for effect in self.cancel(number)]
+
+    def cancel(self, number: int) -> list[RunEffect]:
+        """Cancel a call if it is running or queued."""
+        run = self._runs.pop(number, None)
+        return [] if run is None or run.started is None else [CancelTimer(_guard(number)), KillAgent(number)]
 
 
 def describe_end(exit_code: int | None, output: str) -> str:

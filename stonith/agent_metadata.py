@@ -28,6 +28,8 @@ class FenceAgentMetadata(msgspec.Struct, frozen=True):
     """Whether `on` must run on the target itself. On another node it would install the target's key there."""
     reboot_method: str = ""
     """How the agent reboots by default: `onoff`, `cycle`, or an empty string if that is unknown."""
+    is_status_authoritative: bool = False
+    """Whether the agent declares that a node runs nowhere if `status` reports it as off."""
 
     def supports(self, action: str) -> bool:
         """Whether the agent lists `action`."""
@@ -74,6 +76,7 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
         on_is_unfencing=any(_is_set(element.get(name)) for element in on for name in _UNFENCING),
         on_target=any(_is_set(element.get("on_target")) for element in on),
         reboot_method=_reboot_method(root, parameters),
+        is_status_authoritative=root.find("actions/action[@name='status'][@authoritative='1']") is not None,
     )
 
 

@@ -72,6 +72,8 @@ class Checkup:
         self._last = 0
         self.answers: dict[tuple[str, str], DeviceAnswer] = {}
         """The results by device and target node."""
+        self.statuses: list[tuple[Device, str, bool]] = []
+        """The power statuses that the caller has not taken yet: the device, the node and whether it is on."""
 
     def begin(self, now: Milliseconds) -> list[RunAgent]:
         """Return the first agent call for each device."""
@@ -156,6 +158,8 @@ class Checkup:
                 return None
 
     def _record_status(self, device: Device, node: str, reply: _Reply) -> None:
+        if self._registry.reaches_by_status(reply.exit_code):
+            self.statuses.append((device, node, reply.exit_code != OFF))
         if not self._registry.reaches_by_status(reply.exit_code):
             self._record(device, node, reply.problem, reply.took_ms, ok=False)
         elif reply.exit_code == OFF and any(is_same_node(node, member) for member in self._members):

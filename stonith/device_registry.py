@@ -6,6 +6,7 @@ from stonith.device import AgentAction, Device, FenceAction, HostCheck
 from stonith.events import DevicesChanged
 from stonith.fencing_plan import Alternative, DeviceStep, alternatives, can_abort, unfencing
 from stonith.host_mapping import agent_parameters, device_name_of, host_check, parse_list_output, spelled_in
+from stonith.power_agents import is_authoritative, reports_power
 from stonith.topology import levels_for
 
 _STATUS_KNOWN = (0, 2)
@@ -73,6 +74,14 @@ class DeviceRegistry:
     def supports_status(self, device: Device) -> bool:
         """Return whether the device supports the `status` action."""
         return self._known(device).supports("status") or "pcmk_status_action" in device.parameters
+
+    def reports_power(self, device: Device) -> bool:
+        """See `stonith.power_agents.reports_power`."""
+        return reports_power(device, self._known(device))
+
+    def is_authoritative(self, device: Device) -> bool:
+        """See `stonith.power_agents.is_authoritative`."""
+        return is_authoritative(device, self._known(device))
 
     def can_abort(self, step: DeviceStep) -> bool:
         """Return whether the agent of this step may be killed; see `stonith.fencing_plan.can_abort`."""

@@ -6,7 +6,7 @@ from ipc.log.record import Note
 from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from stonith.device import Device, FenceAction, TopologyLevel
-from stonith.messages import FenceRecord, FencerMessage
+from stonith.messages import FenceRecord, FencerMessage, PowerSource
 
 
 class DevicesChanged(msgspec.Struct, frozen=True, tag=True):
@@ -22,6 +22,8 @@ class DevicesChanged(msgspec.Struct, frozen=True, tag=True):
     """
     watchdog_hosts: tuple[str, ...] | None = None
     """The nodes listed by a fence_watchdog device, or None for all nodes."""
+    watches_power: bool = False
+    """Whether the fencer polls the power status, which it does while fencing is enabled."""
 
 
 class FencerMembers(msgspec.Struct, frozen=True, tag=True):
@@ -32,6 +34,28 @@ class FencerMembers(msgspec.Struct, frozen=True, tag=True):
     """The last known generation of each node, including nodes outside the view."""
     asks: bool = True
     """Whether a new fencer requests the history from all members now, instead of waiting for `HistoryWanted`."""
+
+
+class SilenceChanged(msgspec.Struct, frozen=True, tag=True):
+    """Event: these members have missed a few heartbeats, and all others are heard."""
+
+    silent: tuple[str, ...]
+
+
+class PowerTested(msgspec.Struct, frozen=True, tag=True):
+    """Event: a fence device test has received a node's power status."""
+
+    device: Device
+    target: str
+    life: int
+    """The target's generation when the test began."""
+    is_on: bool
+
+
+class BarsRestored(msgspec.Struct, frozen=True, tag=True):
+    """Event: these devices were barred before the controller restarted."""
+
+    bars: tuple[PowerSource, ...]
 
 
 class HistoryWanted(msgspec.Struct, frozen=True, tag=True):
@@ -152,6 +176,9 @@ class PeerSaid(msgspec.Struct, frozen=True, tag=True):
 FencerEvent = (
     DevicesChanged
     | FencerMembers
+    | SilenceChanged
+    | PowerTested
+    | BarsRestored
     | HistoryWanted
     | OwnResetsKnown
     | FenceRequested
@@ -229,6 +256,13 @@ class FencedAlive(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
+class TargetDown(msgspec.Struct, frozen=True, tag=True):
+    """Notifies the controller that a silent member is switched off or fenced, so that deadtime need not expire."""
+
+    target: str
+    life: int
+
+
 class ResetOrdered(msgspec.Struct, frozen=True, tag=True):
     """An instruction to reset the local node immediately, because no fence device can fence it."""
 
@@ -252,6 +286,7 @@ FencerEffect = (
     | SendFencer
     | RecordChanged
     | FencedAlive
+    | TargetDown
     | ResetOrdered
     | PowerOffMeasured
     | SetTimer

@@ -25,6 +25,7 @@ from stonith.device_registry import DeviceRegistry
 from stonith.device_search import DeviceSearch, fetch_missing_metadata
 from stonith.events import (
     AgentRan,
+    BarsRestored,
     DevicesChanged,
     ExecutorLost,
     FenceConfirmed,
@@ -37,9 +38,11 @@ from stonith.events import (
     HistoryWanted,
     OwnResetsKnown,
     PeerSaid,
+    PowerTested,
     QuorumLost,
     ResetOrdered,
     SendFencer,
+    SilenceChanged,
     TargetAnswered,
     WatchdogPromise,
 )
@@ -57,9 +60,11 @@ from stonith.messages import (
     FencingState,
     ForwardRequest,
     ForwardResult,
+    PowerSource,
     ResetYourself,
     ShareRecords,
 )
+from stonith.power_watch import PowerWatch
 from stonith.topology import UnreadableLevel, unreadable
 from stonith.watchdog_fencing import NotCertain, WatchdogFencing
 
@@ -105,6 +110,7 @@ class Fencer:
         self._history = FencingHistory(node, self._out)
         self._device_registry = DeviceRegistry()
         self._runs = DeviceRuns()
+        self._power = PowerWatch(node, self._device_registry, self._runs, self._history, self._out)
         self._delays = FencingDelays(node, chance, self._device_registry, self._runs, self._out)
         self._own_resets = WatchdogFencing()
         self._members: tuple[str, ...] = (node,)
@@ -134,6 +140,12 @@ class Fencer:
                 self._devices_changed(event)
             case FencerMembers():
                 self._members_changed(event)
+            case SilenceChanged(silent):
+                self._power.silence_changed(silent)
+            case PowerTested():
+                self._power.tested(event, now)
+            case BarsRestored(bars):
+                self._power.add_bars(bars, self._node)
             case HistoryWanted(members):
                 self._request_history_once(members)
             case OwnResetsKnown(nodes):
@@ -167,6 +179,9 @@ class Fencer:
                 assert_never(event)
         self._drop_outdated_power_ons()
         self._start_queued_jobs()
+        self._power.advance(
+            {job.target for job in self._jobs.values() if job.stage is not JobStage.POWER_ON_PAUSE}, now
+        )
         self._start_runs()
         effects = list(self._out)
         self._out.clear()
@@ -192,11 +207,17 @@ class Fencer:
         """The nodes whose return would withdraw a job."""
         return [job.target for job in self._jobs.values() if job.for_loss and not job.withdrawn]
 
+    @property
+    def bars(self) -> tuple[PowerSource, ...]:
+        """The devices that are not used for a target, because they have reported it as off while it was running."""
+        return self._power.bars.active
+
     # Configuration, membership and peers
 
     def _devices_changed(self, event: DevicesChanged) -> None:
         self._device_registry.configure(event)
         self._own_resets.configure(event)
+        self._power.devices_changed()
         self._delays.devices_changed(self._now)
         for problem in unreadable(event.levels):
             self._note(
@@ -215,6 +236,7 @@ class Fencer:
         self._generations = dict(event.lives)
         self._history.members_changed(event.members, self._generations.get(self._node))
         self._delays.members_changed(event.members)
+        self._power.members_changed(event.members, self._generations)
         self._report_pause()
         for job in list(self._jobs.values()):
             if reason := self._why_needless(job.target, job.life, by_people=job.by_people, for_loss=job.for_loss):
@@ -271,6 +293,7 @@ class Fencer:
             case ShareRecords():
                 going_on = {job.record.key for job in self._jobs.values()}
                 self._history.merge(event.message, going_on, self._wall())
+                self._power.received(event.sender, event.message, self._now)
                 self._extend_to_resumed(event.sender, event.message.first_life)
                 if event.message.asks:
                     self._history.send_to(event.sender)
@@ -413,6 +436,9 @@ class Fencer:
 
     def _next_alternative(self, job: FencingJob, delay_ms: int = 0) -> None:
         """Try the next level or device after its delay, to which `delay_ms` is added."""
+        if job.action != "on":
+            job.plan, bars = self._power.revise_plan(job.plan, job.target, self._now)
+            job.problems += bars
         if not job.plan or job.withdrawn:
             self._forward(job)
             return
@@ -590,6 +616,7 @@ class Fencer:
             for member in self._members
             if member not in (self._node, *job.asked) and (job.action == "on" or not is_same_node(member, job.target))
         ]
+        others = [name for name in others if job.action == "on" or self._power.bars.are_known_to(name, job.target)]
         # Only `on` is ever forwarded to the target. Try it first, because some devices can unfence only from there.
         others.sort(key=lambda member: not is_same_node(member, job.target))
         if not job.local or not others:
@@ -732,6 +759,7 @@ class Fencer:
 
     def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str, cause: str = "") -> None:
         """Pass the result of an agent run to the jobs that are waiting for it."""
+        self._power.run_ended(run, exit_code, output, self._now)
         if run.purpose == "metadata":
             self._on_metadata(run, exit_code, output)
             return

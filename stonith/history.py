@@ -38,6 +38,17 @@ class FencingHistory:
         """Return all records, sorted by request time."""
         return tuple(sorted(self._records.values(), key=lambda record: (record.asked_at, record.key)))
 
+    def pending_targets(self) -> set[str]:
+        """Return the targets of the operations that are pending on any member."""
+        return {record.target for record in self._records.values() if not record.state.is_over}
+
+    def is_fenced(self, target: str, life: int) -> bool:
+        """Return whether this generation of `target` is recorded as fenced."""
+        records = self._records.values()
+        return any(
+            each.state.has_fenced(each.action) and (each.target, each.life) == (target, life) for each in records
+        )
+
     def publish(self, record: FenceRecord) -> bool:
         """Store a locally created or updated record and send it to the other members. Return whether it was stored."""
         stored = self._put(record)

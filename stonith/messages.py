@@ -116,8 +116,49 @@ class DeviceAnswer(msgspec.Struct, frozen=True):
     """Whether this failure is new: the same test passed last time or had not been run."""
 
 
+class PowerSource(msgspec.Struct, frozen=True):
+    """One device as the source of one node's power status."""
+
+    device: str
+    target: str
+    digest: int
+    """A checksum of the agent and its parameters, so that an answer does not apply to a changed device."""
+
+
+class PowerState(StrEnum):
+    """What a member has learned about a node's power from one device."""
+
+    ASKED = "asked"
+    """The first query about a silent node has started."""
+    ON = "on"
+    OFF = "off"
+    FAILED = "failed"
+    CUT = "cut"
+    """A fencing has switched off this power supply, and the node may be running on another one."""
+    DOWN = "down"
+    """The answers of a whole level prove that a silent node is off."""
+
+    @property
+    def is_answer(self) -> bool:
+        """Whether the device has reported a power status."""
+        return self in (PowerState.ON, PowerState.OFF)
+
+
+class PowerReading(msgspec.Struct, frozen=True):
+    """A member's observation of a node's power; see `stonith.power_watch`."""
+
+    source: PowerSource
+    life: int
+    """The target's generation when the query started."""
+    state: PowerState
+    took_ms: int = 0
+
+
 class ShareRecords(msgspec.Struct, frozen=True, tag=True):
-    """Replicates changed fencing records to the other members, or the whole history to new members."""
+    """Replicates changed fencing records to the other members, or the whole history to new members.
+
+    It also carries the power status, because release 1.2 ignores unknown fields but logs unknown messages.
+    """
 
     records: tuple[FenceRecord, ...]
     cleaned: tuple[str, ...] = ()
@@ -128,6 +169,9 @@ class ShareRecords(msgspec.Struct, frozen=True, tag=True):
     """Whether the records have just changed, as opposed to being a copy of older history."""
     first_life: int = 0
     """The sender's first generation since its controller started, if a pause has given it a new one."""
+    power: PowerReading | None = None
+    barred: tuple[PowerSource, ...] = ()
+    """Devices that the sender does not use for their targets; see `stonith.device_bars`."""
 
 
 class ForwardRequest(msgspec.Struct, frozen=True, tag=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Never
 
 from msgspec.structs import replace
@@ -20,7 +21,7 @@ from ipc.time_units import Milliseconds
 from lrmd.messages import KillOnce, Ran
 from stonith.device import Device
 from stonith.device_check import Checkup
-from stonith.events import RunAgent
+from stonith.events import PowerTested, RunAgent
 from stonith.messages import DeviceAnswer
 
 
@@ -31,8 +32,17 @@ class FencingChecks:
     """
 
     def __init__(
-        self, outbox: Outbox[Never], me: str, cib: CibView, membership: KnownMembership, open_orders: ExecutorRequests
+        self,
+        outbox: Outbox[Never],
+        me: str,
+        cib: CibView,
+        membership: KnownMembership,
+        open_orders: ExecutorRequests,
+        power_tested: Callable[[PowerTested, Milliseconds], None],
     ) -> None:
+        self._power_tested = power_tested
+        self._lives: dict[str, int] = {}
+        """The generation of each member when the test began."""
         self._outbox = outbox
         self._me = me
         self._cib = cib
@@ -75,6 +85,9 @@ class FencingChecks:
             return False
         if self._checkup is not None:
             self._run_agents(self._checkup.ran(event, now))
+            while self._checkup.statuses:
+                device, node, is_on = self._checkup.statuses.pop(0)
+                self._power_tested(PowerTested(device, node, self._lives.get(node, 0), is_on), now)
             self._end_if_over(self._checkup)
         return True
 
@@ -111,6 +124,7 @@ class FencingChecks:
         self._answers = tuple(answer for answer in self._answers if answer.device in same)
         names = fenceable_nodes(self._cib.document)
         self._nodes = frozenset(names)
+        self._lives = {name: self._membership.last_seen(name) for name in self._membership.names}
         self._checkup = Checkup(configured, self._me, names, self._membership.names)
         self._run_agents(self._checkup.begin(now))
         self._end_if_over(self._checkup)

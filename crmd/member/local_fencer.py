@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import astuple, replace
 
 from cib.access.acls import Subject, may_change_status
 from cib.configuration import voters
@@ -15,7 +16,7 @@ from crmd.peer_messages import NO_TERM, FencerEnvelope, FencingHere, RemoteJoin,
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.fencer_adapter import AgentRuns, devices_of
 from crmd.recorded.remote_node_states import recorded_join, state_of
-from heartbeat.messages import Reset
+from heartbeat.messages import BarredDevice, Member, MemberDown, Reset
 from ipc import exit_codes
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds, WallSeconds
@@ -23,6 +24,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import KillOnce, Ran, RunOnce
 from stonith.device import FenceAction
 from stonith.events import (
+    BarsRestored,
     DevicesChanged,
     ExecutorLost,
     FenceConfirmed,
@@ -37,18 +39,21 @@ from stonith.events import (
     OwnResetsKnown,
     PeerSaid,
     PowerOffMeasured,
+    PowerTested,
     QuorumLost,
     Race,
     RecordChanged,
     ResetOrdered,
     RunAgent,
     SendFencer,
+    SilenceChanged,
     TargetAnswered,
+    TargetDown,
     WatchdogPromise,
 )
 from stonith.fencer import Fencer
 from stonith.last_fencing_times import Instant, LastFencingTimes
-from stonith.messages import CLUSTER, FenceRecord, FencerMessage, ShareRecords
+from stonith.messages import CLUSTER, FenceRecord, FencerMessage, PowerSource, ShareRecords
 
 
 class FencingOrigin(msgspec.Struct, frozen=True):
@@ -106,6 +111,7 @@ class LocalFencer:
         self._names: dict[str, str] = {}
         """The configured node names by their lower-case form, for case-insensitive lookup."""
         self._own_resets: tuple[WatchdogPromise, ...] = ()
+        self._is_exiting = False
         self._connected = False
         self._waiting: list[RunOnce] = []
         """The agent calls that wait for lrmd to connect. If sent earlier, they would never be answered."""
@@ -131,8 +137,17 @@ class LocalFencer:
     def has_outdated_options(self) -> bool:
         """Whether the fencer's cluster options have changed. A rule can change them without a configuration change."""
         used, options = self._devices, self._cib.options()
-        wanted = (options.concurrent_fencing, options.watchdog_timeout_ms)
-        return used is not None and (used.concurrent, used.watchdog_ms) != wanted
+        wanted = (options.concurrent_fencing, options.watchdog_timeout_ms, self._watches_power)
+        return used is not None and (used.concurrent, used.watchdog_ms, used.watches_power) != wanted
+
+    @property
+    def _watches_power(self) -> bool:
+        return self._cib.options().stonith_enabled and not self._is_exiting
+
+    def stop_polling(self, now: Milliseconds) -> None:
+        """Kill the power status queries, because lrmd would wait for them before it exits."""
+        self._is_exiting = True
+        self.configure(now)
 
     def configure(self, now: Milliseconds) -> bool:
         """Reload the fence devices and levels from the CIB, and return whether they changed."""
@@ -140,6 +155,7 @@ class LocalFencer:
         self._names = {name.lower(): name for name in (*self._cib.remote_nodes(), *voters(document))}
         options = self._cib.options()
         devices = devices_of(document, concurrent=options.concurrent_fencing, watchdog_ms=options.watchdog_timeout_ms)
+        devices = replace(devices, watches_power=self._watches_power)
         if devices == self._devices:
             return False
         self._devices = devices
@@ -154,6 +170,23 @@ class LocalFencer:
         """
         self._past.members_changed({name: incarnations.get(name, 0) for name in names}, self._instant(now))
         self._dispatch(FencerMembers(names, tuple(incarnations.items()), asks), now)
+
+    def silence_changed(self, silent: tuple[Member, ...], now: Milliseconds) -> None:
+        """Pass the members that have missed a few heartbeats to the fencer."""
+        self._dispatch(SilenceChanged(tuple(member.name for member in silent)), now)
+
+    def power_tested(self, event: PowerTested, now: Milliseconds) -> None:
+        """Pass a power status from a fence device test to the fencer."""
+        self._dispatch(event, now)
+
+    @property
+    def bars(self) -> tuple[BarredDevice, ...]:
+        """The devices that are barred for a target."""
+        return tuple(map(astuple, self._fencer.bars))
+
+    def restore_bars(self, bars: tuple[BarredDevice, ...], now: Milliseconds) -> None:
+        """Pass the bars of this node's previous controller to the fencer."""
+        self._dispatch(BarsRestored(tuple(PowerSource(*bar) for bar in bars)), now)
 
     def quorum_lost(self, now: Milliseconds) -> None:
         """Withdraw the fencing of lost nodes, unless this node may fence without quorum."""
@@ -286,6 +319,8 @@ class LocalFencer:
                     self._outbox.put(SendToMembers(to, FencerEnvelope(message)))
                 case FencedAlive(reason):
                     self.fenced_alive_reason = reason
+                case TargetDown(target, life):
+                    self._outbox.put(ToHeartbeat(MemberDown(Member(target, life))))
                 case ResetOrdered(reason):
                     self._outbox.put(ToHeartbeat(Reset(reason)))
                 case PowerOffMeasured():

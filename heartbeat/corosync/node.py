@@ -41,9 +41,11 @@ from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persi
 from heartbeat.identity.admission import Applicant
 from heartbeat.messages import (
     ClusterSettings,
+    ControllerMessage,
     Delivered,
     KnownDown,
     Member,
+    MemberDown,
     NodeList,
     NodesAwaited,
     PeerState,
@@ -53,13 +55,13 @@ from heartbeat.messages import (
     SettingsChanged,
     StillHere,
     StopReady,
-    StopWaits,
     Transmit,
     View,
     ViewInstalled,
 )
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import FEATURE_LEVEL, Denial, LastWord
+from heartbeat.protocol_timeouts import SILENT_MS
 from heartbeat.quorum.fence_lease import LeaseNews
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
@@ -94,6 +96,7 @@ TURN_TIMER = "group.turn"
 AWAITED_TIMER = "group.awaited"
 GOODBYE_TIMER = "group.goodbye"
 ADMISSION_TIMER = "group.admission"
+SILENCE_TIMER = "group.silence"
 
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
@@ -148,6 +151,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._lease_news: LeaseNews | None = None
         self._turn_ends_with = 0
         """The sequence number of the status message whose delivery ends the current round, or 0."""
+        self._stalls_at: Milliseconds | None = None
+        """The time from which the ring counts as stalled, unless a message of this node returns."""
         self._rounds = Rounds(self._timeouts.keepalive_ms)
         self._answered_at = Milliseconds(0)
         """The time at which this node last received one of its own messages, or joined the group."""
@@ -207,6 +212,14 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _members_states(self) -> list[tuple[Member, PeerState]]:
         said = {standing.sender: standing.controller for standing in self._views.peers.values()}
         return [(member, said[member]) for member in (self.view.members if self.view else ()) if member in said]
+
+    def _silent_members(self, now: Milliseconds) -> tuple[Member, ...]:
+        """Return all peers while the ring is stalled, because it does not show which node has stopped the token."""
+        is_stalled = self._stalls_at is not None and now >= self._stalls_at
+        if self.view is None or not (is_stalled or self._silent_reported):
+            return ()
+        heard = {self._me} if is_stalled else {self._me, *self.hears}
+        return tuple(member for member in self.view.members if member not in heard)
 
     def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
         present = {self._name, *(member.name for member in self.hears)}
@@ -307,7 +320,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return self._readiness_changed(now) if self._lifecycle is Lifecycle.LIVING else []
         if name == TURN_TIMER and self._lifecycle is Lifecycle.LIVING and self._has_joined:
             return self._start_round(now)
-        return []  # `handle` rechecks the awaited nodes after every event
+        return []  # `handle` rechecks the awaited and silent nodes after every event
 
     def _reconfigured(self, ring: RingSettings, now: Milliseconds) -> list[CorosyncEffect]:
         self._ring, self._listed = ring, _listed(ring)
@@ -437,6 +450,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             self._process = sender
         if sender == self._process:
             self._answered_at, self._has_new_ring = now, False
+            self._stalls_at = None
         match message:
             case Unheard():
                 return []
@@ -566,7 +580,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         said = self._next_status_message(now)
         self._turn_ends_with = said.sequence
         self._rounds.start(now, is_idle=self._is_idle)
-        return [SetTimer(TURN_TIMER, self._rounds.due_at), Multicast(said)]
+        self._stalls_at = Milliseconds(now + SILENT_MS)
+        return [SetTimer(TURN_TIMER, self._rounds.due_at), SetTimer(SILENCE_TIMER, self._stalls_at), Multicast(said)]
 
     def _announce(self, now: Milliseconds) -> list[CorosyncEffect]:
         if self._lifecycle is not Lifecycle.LIVING or self._views.ring is None:
@@ -682,9 +697,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     # the controller
 
-    def _on_controller_message(
-        self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
-    ) -> list[CorosyncEffect]:
+    def _on_controller_message(self, message: ControllerMessage, now: Milliseconds) -> list[CorosyncEffect]:
         match message:
             case Transmit():
                 return self._route_delivery_effects(self._delivery.transmit(message, now))
@@ -698,6 +711,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case KnownDown(name, generation):
                 self._departed.fenced(name, generation, self.view)
                 return []
+            case MemberDown():
+                return []  # Only Corosync can remove a node from the ring.
             case Reset(reason):
                 return self._reset(reason)
         return self._supervise(ControllerTold(message), now)

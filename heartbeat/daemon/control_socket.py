@@ -8,18 +8,12 @@ import msgspec
 from heartbeat.events import ControllerSaid
 from heartbeat.file_changes import ReloadResult, TakeFiles
 from heartbeat.messages import (
+    ControllerMessage,
     HeartbeatToController,
-    KnownDown,
-    NodeList,
-    Reset,
     Status,
     StatusQuery,
-    StillHere,
     StopNode,
     Stopped,
-    StopReady,
-    StopWaits,
-    Transmit,
     Welcome,
 )
 from heartbeat.supervision.events import (
@@ -38,9 +32,7 @@ from ipc.transport.safe_decoding import msgpack_decoder
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_first = msgpack_decoder(Attach | StatusQuery | StopNode | TakeFiles)
-_decode_controller = msgpack_decoder(
-    Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset | TakeFiles
-)
+_decode_controller = msgpack_decoder(ControllerMessage | TakeFiles)
 _decode_executor = msgpack_decoder(ExecutorState)
 
 CLOSE_S_MAX = 1.0
@@ -173,9 +165,7 @@ class ControlSocket:
                 self._welcomed = self._welcomed and process != "crmd"
                 self._shell.queue_event(ChildDetached(process, pid))
 
-    def _on_controller_message(
-        self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset | TakeFiles
-    ) -> None:
+    def _on_controller_message(self, message: ControllerMessage | TakeFiles) -> None:
         if not isinstance(message, TakeFiles):
             self._shell.queue_event(ControllerSaid(message))
             return

@@ -124,7 +124,7 @@ class QuorumState:
             effects.append(Note("warning", "quorum.left_behind", text, {"peer": others}))
         elif self.result.why:
             effects.append(_no_quorum_warning(self.result))
-        return [*effects, *self._query_arbiter(now), *self._wait_alone(now)]
+        return [*effects, *self.query_arbiter(now), *self._wait_alone(now)]
 
     def left_view(self) -> None:
         """Drop quorum because this node is no longer a cluster member."""
@@ -243,7 +243,7 @@ class QuorumState:
     def timer(self, name: str, now: Milliseconds) -> list[Effect]:
         """Handle the expiry of a `quorum.*` timer."""
         if name == ASK_TIMER:
-            return [*self._query_arbiter(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
+            return [*self.query_arbiter(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
         return self.reevaluate(now)
 
     # values advertised in heartbeats
@@ -287,7 +287,12 @@ class QuorumState:
     def _other(self) -> str:
         return next((name for name in self._pair() if name != self._name), "")
 
-    def _query_arbiter(self, now: Milliseconds) -> list[Effect]:
+    def is_tie_decided(self, peer: str) -> bool:
+        """Return whether this node has the arbiter's vote, or would not need it if it lost `peer` now."""
+        return peer != self._other() or self._vote.state() in ("given", "needless")
+
+    def query_arbiter(self, now: Milliseconds) -> list[Effect]:
+        """Report to the arbiter, and request its vote if the peer is late or absent."""
         pair, view = self._pair(), self._view
         if not self._vote.configured or self._name not in pair or view is None or self._core.may_be_copy:
             return []
@@ -302,7 +307,7 @@ class QuorumState:
     def on_arbiter_reply(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
         """Handle a reply from the arbiter."""
         if self._vote.answer(answer, self._name, now):
-            return self._query_arbiter(now)
+            return self.query_arbiter(now)
         return [*self._log_arbiter_state(now), *self.reevaluate(now)]
 
     def _log_arbiter_state(self, now: Milliseconds) -> list[Effect]:

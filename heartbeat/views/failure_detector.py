@@ -1,6 +1,6 @@
 """The failure detector, which declares a peer lost exactly deadtime after its last heartbeat."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from heartbeat.messages import Member
@@ -27,6 +27,8 @@ class _Peer:
     alive: bool = True
     deaf_until: Milliseconds | None = None
     """The time until which the peer's heartbeats are ignored because it failed in another way."""
+    is_down: bool = False
+    """Whether the fence devices have shown, since the last heartbeat, that the peer is down."""
     circle: frozenset[Member] | None = None
     """The cached result of `Detector.reachable_set`."""
 
@@ -89,9 +91,9 @@ class Detector:
         return peer is not None and peer.heartbeat.sender.generation > member.generation
 
     def is_late(self, name: str, now: Milliseconds) -> bool:
-        """Return whether a peer has been silent for longer than warntime."""
+        """Return whether a peer has been silent for longer than warntime, or is known to be down."""
         peer = self._peers.get(name)
-        return peer is None or now - peer.heard_at > self._warntime_ms
+        return peer is None or peer.is_down or now - peer.heard_at > self._warntime_ms
 
     def announced_leave(self, member: Member) -> bool:
         """Return whether a node announced a clean shutdown during the run that `member` identifies, even if it has
@@ -153,6 +155,7 @@ class Detector:
             peer.circle = None
         peer.heartbeat = heartbeat
         peer.heard_at = now
+        peer.is_down = False
         if not peer.alive:
             peer.alive = True
             self._mark_alive(heartbeat)
@@ -213,6 +216,26 @@ class Detector:
             CancelTimer(TIMER_PREFIX + member.name),
             Note("warning", "peer.suspected", text, {"peer": member.name}),
         ]
+
+    def mark_down(self, name: str) -> None:
+        """Record that a silent peer is switched off or fenced. Its next heartbeat would refute that."""
+        self._peers[name].is_down = True
+
+    def lose_down(self, name: str, now: Milliseconds) -> list[DetectorEffect]:
+        """Declare a peer lost before deadtime if it is marked as down."""
+        peer = self._peers[name]
+        if not (peer.alive and peer.is_down):
+            return []
+        self._mark_lost(peer, now)
+        silent_ms = now - peer.heard_at
+        text = f"{name} is lost: it is switched off or fenced, and no heartbeat was received for {silent_ms} ms"
+        fields: dict[str, str | int | bool] = {"peer": name, "last_heard_at": peer.heard_at, "silent_ms": silent_ms}
+        return [CancelTimer(TIMER_PREFIX + name), Note("warning", "peer.lost", text, fields)]
+
+    def silent_among(self, members: Iterable[Member], before: int) -> tuple[Member, ...]:
+        """Return those of `members` whose last heartbeat arrived at or before the given time."""
+        peers = ((member, self._peers.get(member.name)) for member in members)
+        return tuple(member for member, peer in peers if peer is not None and peer.heard_at <= before)
 
     def _mark_alive(self, heartbeat: Heartbeat) -> None:
         self._hold(heartbeat)
