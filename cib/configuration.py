@@ -19,7 +19,7 @@ from cib.catalogue.legacy_option_names import CLUSTER_NAMES, CLUSTER_NAMES_OF_3,
 from cib.document import Document
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, elements, finder, name_of
-from cib.values.scalars import leading_integer
+from cib.values.scalars import interval_ms_or, leading_integer
 
 NoQuorumPolicy = Literal["stop", "freeze", "ignore", "demote", "fence"]
 _POLICIES: dict[str, NoQuorumPolicy] = {
@@ -81,6 +81,11 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     shutdown_lock: bool
     inputs_max: int
     """The number of scheduler inputs to keep. A negative value keeps all."""
+
+    @property
+    def priority_fencing_delay_ms(self) -> int:
+        """The property priority-fencing-delay."""
+        return interval_ms_or(self.values.get("priority-fencing-delay"))
 
 
 def active_property_sets(document: Document) -> tuple[str, ...] | None:

@@ -176,6 +176,8 @@ class Controller:
         if (state := self.cluster_state()) != self._published_state:
             self._published_state = state
             self._outbox.put(StateChanged(state))
+        if member.lease_requests.review(now, is_idle=state.idle):
+            self._outbox.put(ToHeartbeat(self.keepalive()))
         self._flush_outbox()
         effects, self._effects = self._effects, []
         return effects
@@ -227,7 +229,16 @@ class Controller:
         cib, membership = self._member.cib, self._member.membership
         absent = sorted({*cib.voters, *membership.generations}.difference(membership.names))
         down = tuple(name for name in absent if name in membership.left or cib.is_recorded_down(name))
-        return StillHere(self.fencing, self.counts_on_watchdogs, self.dc, down, barred=self._member.local_fencer.bars)
+        lease = self._member.lease_requests
+        return StillHere(
+            self.fencing,
+            self.counts_on_watchdogs,
+            self.dc,
+            down,
+            lease.request,
+            lease.released_in,
+            barred=self._member.local_fencer.bars,
+        )
 
     @property
     def timers(self) -> tuple[SetTimer, ...]:

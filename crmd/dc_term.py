@@ -31,7 +31,6 @@ from crmd.dc.coordinator import (
     Hold,
 )
 from crmd.dc.draining_nodes import blocks_scheduling
-from crmd.dc.fence_race_inputs import race_against
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
@@ -83,7 +82,7 @@ from ipc import exit_codes
 from ipc.pause_aware_timeout import STRETCH_MAX
 from ipc.status_notices import Notices
 from ipc.time_units import Milliseconds
-from stonith.fence_race import REMOTE_RETURN_MS
+from stonith.rejoin_wait import REMOTE_RETURN_MS
 
 ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer | OfRemote
 
@@ -269,9 +268,9 @@ class DcTerm:
             told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
             # DLM cannot merge two partitions, so it needs the fencing even if the node returns.
             asked = replace(asked, why=unheard(target, told) or effect.why, for_loss=not uses_dlm(cib.document))
-            race = race_against(target, self._me, self._membership, cib, now)
-            if race is None and self._membership.quorum.expected == 2:
-                # The tiebreaker's vote may have arrived just as the network returned.
+            race = self._member.lease_requests.race_against(target, now)
+            if race is not None or self._membership.quorum.expected == 2:
+                # In a pair, no third node shows that the network has been working.
                 asked = replace(asked, grace_ms=self._membership.rejoin_ms)
         elif effect.action != "on" and dc.remotes.may_withdraw_fencing(target):
             asked = replace(asked, for_loss=True, grace_ms=REMOTE_RETURN_MS)

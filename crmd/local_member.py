@@ -37,6 +37,7 @@ from crmd.member.election import (
 from crmd.member.fence_device_queries import DeviceQueries
 from crmd.member.fence_device_tests import FencingChecks
 from crmd.member.ha_cf_changes import LocalFiles
+from crmd.member.lease_requests import LeaseRequests
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
 from crmd.member.local_resource_stop import LEAVE_TIMER, LOCAL_STOP_TIMER
@@ -180,6 +181,7 @@ class LocalMember:
         self.fencing_checks = FencingChecks(
             outbox, me, cib, membership, node.open_orders, self.local_fencer.power_tested
         )
+        self.lease_requests = LeaseRequests(me, cib, membership, fencer)
         self._device_queries = DeviceQueries(outbox, me, cib, node.open_orders)
         self.files = LocalFiles(outbox)
         self.clients = ToolRequests(
@@ -220,8 +222,11 @@ class LocalMember:
         self.local_fencer.restore_bars(message.barred, now)
         if message.view is not None:
             # Include the lost nodes, because the previous controller may have died during their stop-grace.
-            view = ViewInstalled(message.view, message.quorum, message.down, message.lost, message.lost_at)
+            view = ViewInstalled(
+                message.view, message.quorum, message.down, message.lost, message.lost_at, lease=message.lease
+            )
             self.election.comes_late = True
+            self.lease_requests.controller_restarted(now)
             self.installed(view, now)
         elif self.membership.view is not None or state is State.STARTING:
             self.lost("it has not joined the cluster yet", now)

@@ -13,7 +13,7 @@ GUARD_MS = 5_000
 """The extra wait beyond an agent's timeout, after which its result is considered lost."""
 
 RunEffect = RunAgent | KillAgent | SetTimer | CancelTimer
-Purpose = Literal["metadata", "query", "poll", "race", "own slot", "act", "aborted"]
+Purpose = Literal["metadata", "query", "poll", "race", "own slot", "act", "follow"]
 
 
 @dataclass(slots=True)

@@ -4,10 +4,12 @@ from xml.etree import ElementTree
 
 import msgspec
 
-from cib.values.scalars import boolean_or
+from cib.values.scalars import boolean_or, interval_ms_or
 
 MAX_METADATA_BYTES = 1024 * 1024
 """The size limit for metadata. Larger output is rejected without being parsed."""
+_POWER_TIMEOUT_MS_DEFAULT = 20_000
+"""The default of the agents' common library."""
 
 
 class MetadataError(ValueError):
@@ -30,6 +32,10 @@ class FenceAgentMetadata(msgspec.Struct, frozen=True):
     """How the agent reboots by default: `onoff`, `cycle`, or an empty string if that is unknown."""
     is_status_authoritative: bool = False
     """Whether the agent declares that a node runs nowhere if `status` reports it as off."""
+    power_timeout_ms: int = _POWER_TIMEOUT_MS_DEFAULT
+    """The default of the agent's `power_timeout`."""
+    power_wait_ms: int = 0
+    """The default of the agent's `power_wait`."""
 
     def supports(self, action: str) -> bool:
         """Whether the agent lists `action`."""
@@ -77,14 +83,20 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
         on_target=any(_is_set(element.get("on_target")) for element in on),
         reboot_method=_reboot_method(root, parameters),
         is_status_authoritative=root.find("actions/action[@name='status'][@authoritative='1']") is not None,
+        power_timeout_ms=interval_ms_or(_default(root, "power_timeout"), _POWER_TIMEOUT_MS_DEFAULT),
+        power_wait_ms=interval_ms_or(_default(root, "power_wait")),
     )
+
+
+def _default(root: ElementTree.Element, parameter: str) -> str | None:
+    content = root.find(f"parameters/parameter[@name='{parameter}']/content")
+    return None if content is None else content.get("default", "")
 
 
 def _reboot_method(root: ElementTree.Element, parameters: tuple[str, ...]) -> str:
     """Return the default `method`. Without that parameter, the agents' common library switches off and then on."""
-    content = root.find("parameters/parameter[@name='method']/content")
-    if content is not None:
-        return content.get("default", "")
+    if (method := _default(root, "method")) is not None:
+        return method
     return "onoff" if "power_wait" in parameters else ""
 
 

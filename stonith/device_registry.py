@@ -4,7 +4,7 @@ from stonith.agent_call_queue import describe_end
 from stonith.agent_metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
 from stonith.device import AgentAction, Device, FenceAction, HostCheck
 from stonith.events import DevicesChanged
-from stonith.fencing_plan import Alternative, DeviceStep, alternatives, can_abort, unfencing
+from stonith.fencing_plan import Alternative, DeviceStep, alternatives, shows_in_status, unfencing
 from stonith.host_mapping import agent_parameters, device_name_of, host_check, parse_list_output, spelled_in
 from stonith.power_agents import is_authoritative, reports_power
 from stonith.topology import levels_for
@@ -52,7 +52,7 @@ class DeviceRegistry:
 
     def check(self, device: Device) -> HostCheck:
         """Return the `pcmk_host_check` method that is used to determine which nodes a device can fence."""
-        return host_check(device, self._known(device))
+        return host_check(device, self.metadata(device))
 
     def reaches_by_list(self, device: Device, target: str, exit_code: int | None, output: str) -> bool | None:
         """Return whether a device can fence `target` according to a `list` call, or None if that is inconclusive.
@@ -73,25 +73,36 @@ class DeviceRegistry:
 
     def supports_status(self, device: Device) -> bool:
         """Return whether the device supports the `status` action."""
-        return self._known(device).supports("status") or "pcmk_status_action" in device.parameters
+        return self.metadata(device).supports("status") or "pcmk_status_action" in device.parameters
 
     def reports_power(self, device: Device) -> bool:
         """See `stonith.power_agents.reports_power`."""
-        return reports_power(device, self._known(device))
+        return reports_power(device, self.metadata(device))
 
     def is_authoritative(self, device: Device) -> bool:
         """See `stonith.power_agents.is_authoritative`."""
-        return is_authoritative(device, self._known(device))
+        return is_authoritative(device, self.metadata(device))
 
-    def can_abort(self, step: DeviceStep) -> bool:
-        """Return whether the agent of this step may be killed; see `stonith.fencing_plan.can_abort`."""
-        return can_abort(step, self._known(step.device))
+    def shows_in_status(self, step: DeviceStep) -> bool:
+        """See `stonith.fencing_plan.shows_in_status`."""
+        return shows_in_status(step, self.metadata(step.device))
+
+    def deferred_power_wait_ms(self, step: DeviceStep) -> int:
+        """Return the `power_wait` that the fencer spends after it has reported the power-off, instead of the agent.
+
+        This applies only to the default of an IPMI agent. A BMC reports the machine's own state, whereas the power
+        supply behind a PDU needs that time to drain.
+        """
+        device = step.device
+        is_set = any(name.replace("-", "_") == "power_wait" for name in device.parameters)
+        applies = step.action == "off" and device.reboots_by_off_and_on and not is_set
+        return self.metadata(device).power_wait_ms if applies else 0
 
     def parameters(self, device: Device, action: AgentAction, target: str | None) -> dict[str, str]:
         """Return the parameters to pass to a device's agent for an action."""
         if action == "metadata":
             return {}
-        return agent_parameters(device, self._known(device), target, self._listed.get(device.id, ()))
+        return agent_parameters(device, self.metadata(device), target, self._listed.get(device.id, ()))
 
     def timeout_parameters(self, device: Device, wait_ms: int) -> dict[str, str]:
         """Return a `power_timeout` parameter that makes a fence agent wait `wait_ms` for its device.
@@ -103,7 +114,7 @@ class DeviceRegistry:
         agents disable their own timeout under Pacemaker (see their `disable_timeout` parameter).
         """
         is_said = any(name.replace("-", "_") in ("power_timeout", "disable_timeout") for name in device.parameters)
-        if is_said or "power_timeout" not in self._known(device).parameters:
+        if is_said or "power_timeout" not in self.metadata(device).parameters:
             return {}
         return {"power_timeout": str(wait_ms // 1000 + 1)}
 
@@ -116,7 +127,7 @@ class DeviceRegistry:
         `on_target` is true if the local node is the target. `is_up` is true if the target is a cluster member, in which
         case `on` means unfencing rather than powering on. Raises UnreadableLevel.
         """
-        metadata = {device.agent: self._known(device) for device in usable}
+        metadata = {device.agent: self.metadata(device) for device in usable}
         if action == "on" and is_up and (steps := unfencing(usable, metadata)):
             works_there_only = any(metadata[step.device.agent].on_target for step in steps)
             return [steps] if on_target or not works_there_only else []
@@ -125,5 +136,6 @@ class DeviceRegistry:
             usable = [device for device in usable if on_target or not metadata[device.agent].on_target]
         return alternatives(action, usable, levels_for(target, self.configuration.levels), metadata)
 
-    def _known(self, device: Device) -> FenceAgentMetadata:
+    def metadata(self, device: Device) -> FenceAgentMetadata:
+        """Return the metadata of a device's agent, or the assumed metadata if it has not been read."""
         return self._metadata.get(device.agent, ASSUMED)

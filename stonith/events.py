@@ -2,6 +2,7 @@
 
 import msgspec
 
+from heartbeat.lease_terms import Lease
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -90,15 +91,16 @@ class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
 class Race(msgspec.Struct, frozen=True):
     """The facts about a partitioned pair in which the target may be fencing this node; see `stonith.fence_race`."""
 
-    deadtime_ms: int
-    rejoin_ms: int
-    """The time that the target gets to rejoin after the fence device has answered."""
-    runs_more: bool
-    """Whether this node runs more resources than the target, or else has the lower name."""
-    is_disputed: bool = False
-    """Whether `runs_more` depends on recent operations that the target may not know of."""
-    is_late: bool = False
-    """Whether this node has been paused, so that the target's turn began earlier."""
+    lease: Lease | None
+    """None if the target runs release 1.2, or if the two nodes have not met since either one started."""
+    is_first: bool
+    """Whether this node holds the lease or, without a lease, is certainly the one that should survive."""
+    gap_ms: int
+    """How long a command of this node may take effect."""
+    absent_ms: int = 0
+    """The time since the target was declared lost."""
+    yield_ms: int = 0
+    """Without a lease, the wait after which a command of the target has taken effect."""
 
 
 class FenceRequested(msgspec.Struct, frozen=True, tag=True):
@@ -119,7 +121,7 @@ class FenceRequested(msgspec.Struct, frozen=True, tag=True):
     for_loss: bool = False
     """Whether the only reason is that the target is lost, so that its return withdraws the request."""
     grace_ms: int = 0
-    """Outside a race, the time that a lost target gets to return after the fence device has answered."""
+    """The time that a lost target gets to return after the fence device has begun to answer."""
 
 
 class TargetAnswered(msgspec.Struct, frozen=True, tag=True):

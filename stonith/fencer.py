@@ -38,6 +38,7 @@ from stonith.events import (
     HistoryWanted,
     OwnResetsKnown,
     PeerSaid,
+    PowerOffMeasured,
     PowerTested,
     QuorumLost,
     ResetOrdered,
@@ -46,9 +47,11 @@ from stonith.events import (
     TargetAnswered,
     WatchdogPromise,
 )
+from stonith.fence_race import DeviceSpeed, assumed_power_off_ms
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_delays import DeviceUnreachable, FencingDelays
-from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
+from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, SentCommand, Waiter
+from stonith.fencing_plan import DeviceStep, with_separate_off
 from stonith.history import FencingHistory
 from stonith.messages import (
     CLUSTER,
@@ -72,13 +75,12 @@ MAX_WAITING = 256
 """The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
-LATE_EFFECT_MS = 5000
-"""How long the command of a killed agent may still take to switch its target off."""
 POWER_ON_PERIOD_MS = 600_000
 """How long after a fencing a failed power-on is repeated. Later, an administrator may be working on the machine."""
 _POWER_ON_PAUSE_MS = 20_000
 _POLL_MS = 500
-_STATUS_MS = 2000
+_ALREADY_OFF = "Already OFF"
+"""The output with which the agents' common library reports that it sent no command."""
 _RETURNED = "it has rejoined the cluster"
 _ANSWERED = "it is reachable again"
 _NO_QUORUM = "the partition that requested it has lost quorum"
@@ -111,7 +113,7 @@ class Fencer:
         self._device_registry = DeviceRegistry()
         self._runs = DeviceRuns()
         self._power = PowerWatch(node, self._device_registry, self._runs, self._history, self._out)
-        self._delays = FencingDelays(node, chance, self._device_registry, self._runs, self._out)
+        self._delays = FencingDelays(node, chance, self._device_registry, self._runs, self._power.answers, self._out)
         self._own_resets = WatchdogFencing()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
@@ -129,6 +131,8 @@ class Fencer:
         """
         self._answered: dict[RemoteWaiter, ForwardResult] = {}
         """The replies to other members' requests, oldest first."""
+        self._racing_until = 0
+        """The time until which an unconfirmed command of a fence race may take effect."""
         self._wall_ahead_ms = 0
         self._now = Milliseconds(0)
 
@@ -212,13 +216,25 @@ class Fencer:
         """The devices that are not used for a target, because they have reported it as off while it was running."""
         return self._power.bars.active
 
+    @property
+    def configuration(self) -> DevicesChanged:
+        """The devices and levels in use."""
+        return self._device_registry.configuration
+
+    def speed_of(self, device: Device) -> DeviceSpeed:
+        """Return a device's metadata and the duration of its status queries."""
+        return DeviceSpeed(self._device_registry.metadata(device), self._power.answers.status_ms(device))
+
+    def is_racing(self, now: Milliseconds) -> bool:
+        """Return whether a job may still use a lease, or a command of a fence race may still take effect."""
+        return now < self._racing_until or any(job.race is not None for job in self._jobs.values())
+
     # Configuration, membership and peers
 
     def _devices_changed(self, event: DevicesChanged) -> None:
         self._device_registry.configure(event)
         self._own_resets.configure(event)
         self._power.devices_changed()
-        self._delays.devices_changed(self._now)
         for problem in unreadable(event.levels):
             self._note(
                 "error",
@@ -235,7 +251,6 @@ class Fencer:
         before, self._members = self._members, event.members
         self._generations = dict(event.lives)
         self._history.members_changed(event.members, self._generations.get(self._node))
-        self._delays.members_changed(event.members)
         self._power.members_changed(event.members, self._generations)
         self._report_pause()
         for job in list(self._jobs.values()):
@@ -335,8 +350,8 @@ class Fencer:
 
     def _requested(self, event: FenceRequested) -> None:
         job = self._enlist(LocalWaiter(event.id), event, self._generations.get(event.target, 0))
-        if job is not None and event.race is not None:
-            self._delays.enter_race(job, event.race, self._now)
+        if job is not None:
+            job.race = event.race
 
     def _enlist(self, waiter: Waiter, request: FenceRequested | ForwardRequest, life: int) -> FencingJob | None:
         """Reject a request, add it to an identical job, or return a new job for it."""
@@ -442,14 +457,17 @@ class Fencer:
         if not job.plan or job.withdrawn:
             self._forward(job)
             return
-        attempt = job.attempt = FencingAttempt(job.plan.pop(0), job.timeout_ms)
+        alternative = job.plan.pop(0)
+        if job.race is not None:
+            alternative = with_separate_off(alternative, self._device_registry.metadata(alternative[0].device))
+        attempt = job.attempt = FencingAttempt(alternative, job.timeout_ms)
         self._act_after_delay(job, attempt, delay_ms)
 
     def _act_after_delay(self, job: FencingJob, attempt: FencingAttempt, delay_ms: int = 0) -> None:
         if self._delays.begin(job, attempt, delay_ms, self._now):
             self._act(job, attempt)
-        elif job.wait is not None:
-            self._record_executor(job, self._node, job.wait.device.id)
+        elif job.wait is not None and job.wait.contact is not None:
+            self._record_executor(job, self._node, job.wait.contact.device.id)
 
     # Withdrawal
 
@@ -468,41 +486,74 @@ class Fencer:
             return
         job.withdrawn = reason
         attempt = job.attempt
-        if not job.begun or job.stage not in (JobStage.ACTING, JobStage.FORWARDED):
-            self._cancel(job)
-        elif job.stage is JobStage.ACTING and attempt is not None and attempt.step and not attempt.has_acted:
-            if attempt.step.device.only_listens:
-                self._cancel(job)
-            elif self._device_registry.can_abort(attempt.step):
-                self._out += self._runs.kill(job.number)
-                job.stage = JobStage.ABORTED
-                job.aborted_at = self._now
-                text = f"Fencing of {job.target} was interrupted, because {reason}; checking whether it stays on"
-                self._note("notice", "fence.aborted", text, target=job.target)
-                self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
-
-    def _query_after_abort(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        """Ask the device for the target's power state. A silent device must not prolong the target's quarantine."""
-        assert job.aborted_at is not None
-        device = attempt.way[0]
-        parameters = self._device_registry.parameters(device, "status", job.target)
-        timeout_ms = max(_STATUS_MS, job.aborted_at + LATE_EFFECT_MS - self._now)
-        self._runs.begin(job.number, "aborted", device, "status", parameters, timeout_ms)
-
-    def _status_after_abort(self, job: FencingJob, attempt: FencingAttempt, *, is_off: bool) -> None:
-        """Complete the fencing if the killed agent's command took effect, or else the target would stay off."""
-        assert job.aborted_at is not None
-        if is_off:
-            job.withdrawn = ""
-            job.for_loss = False
+        is_under_way = job.begun and job.stage in (JobStage.ACTING, JobStage.FOLLOWING, JobStage.FORWARDED)
+        if attempt is not None and attempt.has_acted and job.stage is JobStage.DELAYING:
+            self._stop_waiting(job)
             self._act(job, attempt)
-        elif self._now >= job.aborted_at + LATE_EFFECT_MS:
+        elif not is_under_way or (attempt is not None and attempt.way[0].only_listens and job.stage is JobStage.ACTING):
             self._cancel(job)
-        else:
-            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
 
     def _cancel(self, job: FencingJob) -> None:
-        self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
+        """End a withdrawn job, unless its last command may still switch the target off."""
+        if job.sent is not None and self._now < job.sent.until:
+            self._follow(job, job.withdrawn)
+        else:
+            self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
+
+    def _stop_waiting(self, job: FencingJob) -> None:
+        self._out += [*self._runs.kill(job.number), CancelTimer(job.delay_timer)]
+
+    # Commands whose result is unknown
+
+    def _window_closed(self, job: FencingJob, attempt: FencingAttempt) -> None:
+        """Kill an agent that could otherwise send its command while the peer's window is open.
+
+        An agent whose effect would not show in `status` must finish, because its result could not be recovered.
+        """
+        step = attempt.step
+        if step is not None and step.action == "off" and self._device_registry.shows_in_status(step):
+            self._record_command(job, attempt, step)
+            self._follow(job, "this node's time to send a power command has ended")
+
+    def _record_command(self, job: FencingJob, attempt: FencingAttempt, step: DeviceStep) -> None:
+        """Record that the agent of a step ends now without having confirmed its command."""
+        power_off_ms = assumed_power_off_ms(step.device, self.speed_of(step.device), job.timeout_ms)
+        timeout_ms = step.device.timeout_ms(step.part_of or step.action, job.timeout_ms)
+        until = max(self._now + power_off_ms, (attempt.started_at or self._now) + timeout_ms)
+        job.sent = SentCommand(attempt, step.device, Milliseconds(until))
+
+    def _follow(self, job: FencingJob, reason: str) -> None:
+        self._stop_waiting(job)
+        job.stage = JobStage.FOLLOWING
+        text = f"Checking whether {job.target} loses power. No further command is sent, because {reason}"
+        self._note("notice", "fence.following", text, target=job.target)
+        self._query_followed(job)
+
+    def _query_followed(self, job: FencingJob) -> None:
+        assert job.sent is not None
+        device = job.sent.device
+        parameters = self._device_registry.parameters(device, "status", job.target)
+        timeout_ms = device.timeout_ms("status", DEFAULT_QUERY_TIMEOUT_MS)
+        self._runs.begin(job.number, "follow", device, "status", parameters, timeout_ms)
+
+    def _followed(self, job: FencingJob, *, is_off: bool) -> None:
+        """Complete the fencing if the command took effect, because the target would otherwise stay off."""
+        sent = job.sent
+        assert sent is not None
+        if is_off:
+            if job.withdrawn:
+                job.withdrawn = ""
+                job.for_loss = False
+                job.window_closes = None
+            job.attempt = sent.attempt
+            sent.attempt.tries += 1
+            self._run_step(job, sent.attempt)
+        elif self._now < sent.until:
+            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
+        else:
+            job.sent = None
+            job.record_failure(f"{sent.device.id} did not report that {job.target} is off", TIMED_OUT)
+            self._next_alternative(job)
 
     # Acting
 
@@ -518,8 +569,17 @@ class Fencer:
             job = self._jobs.get(run.job)
             if run.purpose == "act" and job is not None and job.attempt is not None:
                 job.begun = True
+                if job.attempt.started_at is None:
+                    job.attempt.started_at = self._now
+                    job.attempt.was_on = self._is_on(job, run.device)
                 if job.attempt.is_decisive:
                     self._begin(job)
+
+    def _is_on(self, job: FencingJob, device: Device) -> bool:
+        """Return whether the target is a member, or was queried and not reported as off."""
+        was_queried = job.wait is not None and job.wait.contact is not None
+        is_known = was_queried or self._is_member(job.target)
+        return is_known and not self._power.answers.is_off(device, job.target, self._now)
 
     def _begin(self, job: FencingJob) -> None:
         """Mark a fencing job as started, which means that it may reset its target at any time.
@@ -539,12 +599,26 @@ class Fencer:
             job = self._jobs[job.number] = job.power_on(self._now, self.records(job.target))
         if step is None:
             self._end_power_on(job, attempt)
-            return
+        elif step.may_fail and attempt.pause_ms:
+            self._out.append(SetTimer(job.pause_timer, Milliseconds(self._now + attempt.pause_ms)))
+            attempt.pause_ms = 0
+        elif step.may_fail or job.withdrawn or job.window_closes is None or self._now < job.window_closes:
+            self._run_step(job, attempt)
+        else:
+            self._act_after_delay(job, attempt)
+
+    def _run_step(self, job: FencingJob, attempt: FencingAttempt) -> None:
+        step = attempt.step
+        assert step is not None
         if not job.is_answered:
             job.stage = JobStage.ACTING
+        if job.window_closes is not None and self._now < job.window_closes:
+            self._out.append(SetTimer(job.window_timer, job.window_closes))
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
-        if job.takes_turn and step.device.agent_delay_ms:
-            parameters["delay"] = "0"  # This node's turn included the agent's delay.
+        if (job.wait is not None or step.may_fail) and step.device.agent_delay_ms:
+            parameters["delay"] = "0"  # The wait included the agent's delay.
+        if self._device_registry.deferred_power_wait_ms(step):
+            parameters["power_wait"] = "0"
         if attempt.uses_full_timeout:
             parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
@@ -553,9 +627,10 @@ class Fencer:
     def _end_power_on(self, job: FencingJob, attempt: FencingAttempt) -> None:
         """End an answered job, or repeat its failed power-on later, because the device's outage may be brief."""
         assert job.fenced_at is not None
-        if attempt.skipped and self._now < job.fenced_at + POWER_ON_PERIOD_MS:
+        repeatable = tuple(step for step in attempt.skipped if step.action == "on")
+        if repeatable and self._now < job.fenced_at + POWER_ON_PERIOD_MS:
             job.stage = JobStage.POWER_ON_PAUSE
-            job.attempt = FencingAttempt(tuple(attempt.skipped), job.timeout_ms)
+            job.attempt = FencingAttempt(repeatable, job.timeout_ms)
             self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POWER_ON_PAUSE_MS)))
         else:
             del self._jobs[job.number]
@@ -570,12 +645,26 @@ class Fencer:
                 del self._jobs[job.number]
                 self._out.append(CancelTimer(job.delay_timer))
 
+    def _step_succeeded(self, job: FencingJob, attempt: FencingAttempt, output: str) -> None:
+        step = attempt.step
+        assert step is not None
+        assert attempt.started_at is not None
+        if not step.may_fail and (attempt.tries > 1 or _ALREADY_OFF not in output):
+            attempt.pause_ms = max(attempt.pause_ms, self._device_registry.deferred_power_wait_ms(step))
+            if attempt.was_on and self._device_registry.shows_in_status(step):
+                self._out.append(PowerOffMeasured(step.device, job.target, self._now - attempt.started_at))
+        job.sent = None
+        attempt.succeeded()
+        self._act(job, attempt)
+
     def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str, cause: str) -> None:
+        step = attempt.step
+        if step is not None and not step.may_fail and self._device_registry.shows_in_status(step):
+            self._record_command(job, attempt, step)
         tries = attempt.tries
         again = attempt.failed(run.took_ms(self._now)) and (attempt.has_acted or not job.withdrawn)
         text = self._log_failure(job, run, problem, tries, again=again)
         if again and job.wait is not None and not attempt.has_acted:
-            job.unanswered_since = run.started
             self._act_after_delay(job, attempt)
         elif again or attempt.skip():
             self._act(job, attempt)
@@ -776,16 +865,15 @@ class Fencer:
         problem = describe_end(exit_code, errors or output)
         if job.stage is JobStage.DELAYING:
             try:
-                if self._delays.query_ended(job, run, exit_code, self._now):
+                if self._delays.query_ended(job, job.attempt, run, exit_code, self._now):
                     self._act(job, job.attempt)
             except DeviceUnreachable:
                 job.record_failure(self._log_failure(job, run, problem, job.attempt.tries, again=False), cause)
                 self._next_alternative(job)
-        elif run.purpose == "aborted":
-            self._status_after_abort(job, job.attempt, is_off=exit_code == OFF)
+        elif run.purpose == "follow":
+            self._followed(job, is_off=exit_code == OFF)
         elif exit_code == 0:
-            job.attempt.succeeded()
-            self._act(job, job.attempt)
+            self._step_succeeded(job, job.attempt, output)
         else:
             self._step_failed(job, job.attempt, run, problem, cause)
 
@@ -814,8 +902,13 @@ class Fencer:
         if kind == "delay" and job.stage is JobStage.DELAYING and job.attempt is not None:
             if self._delays.timer_fired(job, job.attempt, self._now):
                 self._act(job, job.attempt)
-        elif kind == "delay" and job.stage is JobStage.ABORTED and job.attempt is not None:
-            self._query_after_abort(job, job.attempt)
+        elif kind == "delay" and job.stage is JobStage.FOLLOWING:
+            self._query_followed(job)
+        elif kind == "window" and job.stage is JobStage.ACTING and job.attempt is not None:
+            if job.window_closes is not None:
+                self._window_closed(job, job.attempt)
+        elif kind == "pause" and job.attempt is not None:
+            self._act(job, job.attempt)
         elif kind == "delay" and job.stage is JobStage.POWER_ON_PAUSE and job.attempt is not None:
             job.stage = JobStage.POWERING_ON
             self._act(job, job.attempt)
@@ -864,7 +957,10 @@ class Fencer:
         """Complete a job and reply to all its requesters. `needless` means that fencing is no longer required."""
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
-        self._out += [CancelTimer(timer) for timer in (job.delay_timer, job.forward_timer, job.reset_timer)]
+        timers = (job.delay_timer, job.window_timer, job.forward_timer, job.reset_timer)
+        self._out += map(CancelTimer, timers)
+        if job.race is not None and job.begun and not ok:
+            self._racing_until = self._now + job.race.gap_ms
         job.record = replace(job.record, cancelled=needless)
         self._record_result(
             job, ok=ok, device=device, by=by, reason=f"cancelled, because {reason}" if needless else reason

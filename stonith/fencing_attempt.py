@@ -1,5 +1,6 @@
 """Track the steps and retries of one attempt to fence a node with a set of devices."""
 
+from ipc.time_units import Milliseconds
 from stonith.fencing_plan import Alternative, DeviceStep
 
 
@@ -31,6 +32,12 @@ class FencingAttempt:
         """The number of tries of the current step, including the one in progress."""
         self.left_ms = 0
         """The time left for the current step. Waiting for a busy device does not use it up."""
+        self.started_at: Milliseconds | None = None
+        """When the first try of the current step started."""
+        self.was_on = False
+        """Whether the target was known to be on at that time."""
+        self.pause_ms = 0
+        """How long the power must stay off before it is switched on again."""
         self._begin()
 
     @property
@@ -84,4 +91,5 @@ class FencingAttempt:
     def _begin(self) -> None:
         if (step := self.step) is not None:
             self.tries = 1
-            self.left_ms = step.device.timeout_ms(step.action, self._timeout_ms)
+            self.started_at = None
+            self.left_ms = step.device.timeout_ms(step.part_of or step.action, self._timeout_ms)

@@ -8,13 +8,13 @@ from typing import Self
 import msgspec
 
 from ipc.time_units import Milliseconds
-from stonith.device import FenceAction
+from stonith.device import Device, FenceAction
 from stonith.device_search import DeviceSearch
 from stonith.events import Race
-from stonith.fence_race import RaceWait
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_plan import Alternative
 from stonith.messages import NO_DEVICE, FenceRecord
+from stonith.rejoin_wait import DeviceContact
 
 
 class JobStage(Enum):
@@ -29,11 +29,11 @@ class JobStage(Enum):
     GATHERING = "gathering"
     """Querying the agents for their metadata and targets."""
     DELAYING = "delaying"
-    """Waiting for the device's or the request's delay, or for this node's turn in a fence race."""
+    """Waiting for the device's or the request's delay, for the target to rejoin, or for a window of the lease."""
     ACTING = "acting"
     """Running a fence agent."""
-    ABORTED = "aborted"
-    """Checking whether a killed agent had already sent its command."""
+    FOLLOWING = "following"
+    """Polling the power status, because an agent that failed or was killed may have sent its command."""
     FORWARDED = "forwarded"
     """Waiting for another member to fence the target."""
     OWN_RESET = "own reset"
@@ -58,6 +58,29 @@ class RemoteWaiter(msgspec.Struct, frozen=True):
 
 
 Waiter = LocalWaiter | RemoteWaiter
+
+
+@dataclass(slots=True)
+class TurnWait:
+    """The wait of one attempt to fence a lost node."""
+
+    began: Milliseconds
+    delayed_until: Milliseconds
+    """The end of the configured delays."""
+    contact: DeviceContact | None
+    """None if no device of the attempt can be queried."""
+    until: int = 0
+    """The expected end of the wait."""
+
+
+@dataclass(frozen=True, slots=True)
+class SentCommand:
+    """A command that may have been sent, and whose effect would show in the device's power status."""
+
+    attempt: FencingAttempt
+    device: Device
+    until: Milliseconds
+    """The time until which it may take effect."""
 
 
 @dataclass(slots=True)
@@ -93,18 +116,16 @@ class FencingJob:
     """See `FenceRequested.grace_ms`."""
     withdrawn: str = ""
     """Why the job is no longer needed. It then starts no further attempt."""
-    aborted_at: Milliseconds | None = None
-    """When the agent was killed because the job was withdrawn."""
+    sent: SentCommand | None = None
+    """The last power-off command that has not been confirmed."""
     fenced_at: Milliseconds | None = None
     """When the success was reported."""
     earlier_keys: frozenset[str] = frozenset()
     """The keys of the target's history records at that time."""
     race: Race | None = None
-    unanswered_since: Milliseconds | None = None
-    """When the race began, if no device can be assumed to have been reachable since."""
-    is_retry: bool = False
-    """Whether an earlier job in the same race has failed."""
-    wait: RaceWait | None = None
+    wait: TurnWait | None = None
+    window_closes: Milliseconds | None = None
+    """When the lease stops allowing commands, or None if the attempt needs no lease."""
     has_read_own_slot: bool = False
     """Whether this node has checked its own SBD slot after the delay."""
     outdated: bool = False
@@ -129,13 +150,14 @@ class FencingJob:
         """Return the job that runs the remaining, optional steps of this successful job."""
         return replace(
             self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[], for_loss=False, fenced_at=now,
+            race=None, window_closes=None,
             earlier_keys=frozenset((*self.keys, *(each.key for each in history))),
         )  # fmt: skip
 
     @property
     def takes_turn(self) -> bool:
-        """Whether the job's delays count from the device's answer; see `stonith.fence_race`."""
-        return self.race is not None or self.grace_ms > 0
+        """Whether the job is for a lost node, and so starts an agent only after the device has answered a query."""
+        return self.for_loss or self.race is not None or self.grace_ms > 0
 
     @property
     def is_answered(self) -> bool:
@@ -146,6 +168,16 @@ class FencingJob:
     def delay_timer(self) -> str:
         """The name of the timer that ends the job's fencing delay."""
         return f"fence:delay:{self.number}"
+
+    @property
+    def window_timer(self) -> str:
+        """The name of the timer for `window_closes`."""
+        return f"fence:window:{self.number}"
+
+    @property
+    def pause_timer(self) -> str:
+        """The name of the timer for `FencingAttempt.pause_ms`."""
+        return f"fence:pause:{self.number}"
 
     @property
     def forward_timer(self) -> str:

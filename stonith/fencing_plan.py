@@ -21,6 +21,8 @@ class DeviceStep(msgspec.Struct, frozen=True):
     device: Device
     action: FenceAction
     may_fail: bool = False
+    part_of: FenceAction | None = None
+    """The action whose timeout applies, if it differs from `action`."""
 
 
 Alternative = tuple[DeviceStep, ...]
@@ -92,8 +94,21 @@ def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str,
     )
 
 
-def can_abort(step: DeviceStep, known: FenceAgentMetadata) -> bool:
-    """Return whether `status` shows afterwards if the agent of this step had acted before it was killed.
+def with_separate_off(alternative: Alternative, known: FenceAgentMetadata) -> Alternative:
+    """Return the steps of a single `reboot` call with an `off` before it, if the agent would begin with that anyway.
+
+    The power-off can then be killed without interrupting the power-on. The agent's `reboot` remains the last step,
+    because its `on` may mean something else, such as restoring network access.
+    """
+    step = alternative[0]
+    off = DeviceStep(step.device, "off", part_of="reboot")
+    if step.action != "reboot" or not (shows_in_status(step, known) and shows_in_status(off, known)):
+        return alternative
+    return (off, DeviceStep(step.device, "reboot", may_fail=True))
+
+
+def shows_in_status(step: DeviceStep, known: FenceAgentMetadata) -> bool:
+    """Return whether `status` shows afterwards if the command of this step has taken effect.
 
     That holds for a power device that switches the node off. A reset leaves no trace, storage fencing may have been
     half done, and SBD reports a node as off before it has read its message.

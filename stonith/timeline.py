@@ -12,11 +12,10 @@ from itertools import takewhile
 
 from msgspec import Struct
 
-from cib.values.scalars import interval_ms_or
 from heartbeat.protocol_timeouts import watchdog_timeout_ms
 from stonith.device import Device
-from stonith.events import DevicesChanged, Race
-from stonith.fence_race import Turn, turn_in_race
+from stonith.events import DevicesChanged
+from stonith.fence_race import DeviceSpeed, failure_ms, lease_holder, turn_needs
 from stonith.fencing_plan import configured_device_sets
 
 OWN_SLOT_MS = 10_000
@@ -24,13 +23,17 @@ OWN_SLOT_MS = 10_000
 _OVERHEAD_MS = 5000
 """The time allowed for electing a DC, running the scheduler and starting the fence agent."""
 _TIMEOUT_S_MIN = 60
-_KDUMP_MS_DEFAULT = 60_000
 _WATCHDOG_TIMEOUTS = 2
 """A node is down this many watchdog timeouts after a majority continued without it.
 
 It stops feeding within half a timeout and resets one timeout later. The rest is a margin for a late device and clock
 drift.
 """
+
+
+def race_delay_ms(deadtime_ms: int) -> int:
+    """Return the unit in which configured fencing delays are judged."""
+    return max(5000, deadtime_ms // 6 + 3000)
 
 
 def race_winner(nodes: Iterable[str], running_on: Callable[[str], int]) -> str:
@@ -124,9 +127,11 @@ class Timeline(Struct, frozen=True):
             if first.only_listens:
                 total_ms += drawn_ms + self._failure_ms(first)
                 continue
-            turn = self._turn(peer, target, way, drawn_ms, priority_ms, runs_more=not wins_race)
-            # A single power device reports that the target is off, which ends the race.
-            total_ms += turn.wait_ms if first.is_sbd or len(way) > 1 else turn.configured_ms
+            if first.is_sbd:  # A power device reports that the target is off, which ends all delays.
+                holder = lease_holder(self.fencing, (peer, target), {target: wins_race, peer: not wins_race}, {})
+                total_ms += self._wait_ms(
+                    peer, target, way, drawn_ms + priority_ms, holder if not priority_ms else target
+                )
             msgwait_ms = 1000 * self.msgwait_s * sum(each.is_sbd for each in way)
             is_known = msgwait_ms and all(each.is_sbd for each in way)
             return max(0 if is_known else last_ms, total_ms + answer_ms + msgwait_ms)
@@ -143,31 +148,21 @@ class Timeline(Struct, frozen=True):
             if not any(device.is_sbd for device in way):
                 total_ms += drawn_ms + sum(map(self._failure_ms, way))
                 continue
-            turns = (
-                self._turn(peer, target, way, drawn_ms, self.priority_delay_ms, runs_more=each)
-                for each in (True, False)
-            )
+            wait_ms = self._wait_ms(peer, target, way, drawn_ms + self.priority_delay_ms, holder=target)
             earlier = takewhile(lambda device: not device.is_sbd, way)
-            return total_ms + max(turn.wait_ms for turn in turns) + sum(map(self._failure_ms, earlier))
+            return total_ms + wait_ms + sum(map(self._failure_ms, earlier))
         return 0
 
-    def _turn(
-        self, by: str, target: str, way: list[Device], drawn_ms: int, priority_ms: int, *, runs_more: bool
-    ) -> Turn:
-        if self.layout.has_fence_race:
-            race = Race(self.layout.deadtime_ms, 0, runs_more)
-            return turn_in_race(race, self.fencing, by, target, way, drawn_ms, priority_ms)
-        delay_ms = priority_ms + drawn_ms + sum(each.agent_delay_ms for each in way)
-        return Turn(True, delay_ms, delay_ms)
+    def _wait_ms(self, by: str, target: str, way: list[Device], delay_ms: int, holder: str) -> int:
+        """Return the time from the detection until the node `by` uses `way`, if `holder` holds the lease."""
+        delay_ms += sum(each.agent_delay_ms for each in way)
+        if not self.layout.has_fence_race or holder == by:
+            return delay_ms
+        first = turn_needs(self.fencing, by, lambda _: DeviceSpeed(), timeout_ms=self.timeout_ms)
+        return max(delay_ms, first.delay_ms + first.window_ms + first.gap_ms)
 
     def _failure_ms(self, device: Device) -> int:
-        """Return the longest time that a device takes to fail."""
-        limit_ms = max(device.timeout_ms("reboot", self.timeout_ms), device.timeout_ms("off", self.timeout_ms))
-        if not device.only_listens:
-            return limit_ms
-        return min(
-            limit_ms, device.attempts("off") * interval_ms_or(device.parameters.get("timeout"), _KDUMP_MS_DEFAULT)
-        )
+        return failure_ms(device, self.timeout_ms)
 
     def _ways(self, target: str) -> list[list[Device]]:
         return configured_device_sets(self.fencing, target)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from heartbeat.lease_terms import Lease
 from heartbeat.messages import (
     NO_QUORUM,
     ClusterSettings,
@@ -14,7 +15,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc.time_units import Milliseconds
-from stonith.fence_race import rejoin_ms, slow_ports_ms
+from stonith.rejoin_wait import rejoin_ms, slow_ports_ms
 
 NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
 _VOTE_MS = 250
@@ -52,6 +53,8 @@ class KnownMembership:
         """When this node lost the quorum that it had."""
         self.rejoins_until = Milliseconds(0)
         """The time until which lost nodes are expected back, because the network has just returned."""
+        self.lease: Lease | None = None
+        """The fencing lease of a pair whose other node is absent."""
         self.has_dropped_out = False
         """Whether this node has lost its view since it last had a peer."""
 
@@ -152,6 +155,7 @@ class KnownMembership:
         self._update_exclusion_times(message, now)
         before, view = self.view, message.view
         self.view, self.quorum = view, message.quorum
+        self.lease = message.lease
         self.has_dropped_out &= len(view.members) == 1
         if before is not None:
             stayed = {member.name for member in set(before.members) & set(view.members)}

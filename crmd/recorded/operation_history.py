@@ -116,6 +116,12 @@ def runs(entries: tuple[HistoryEntryView, ...]) -> bool:
     return last is not None and last.operation != "stop" and last.rc in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)
 
 
+def is_promoted(entries: tuple[HistoryEntryView, ...]) -> bool:
+    """Return whether a resource's last non-recurring result on a node shows it as promoted."""
+    last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
+    return last is not None and last.rc == (OcfExit.OK if last.operation == "promote" else OcfExit.RUNNING_PROMOTED)
+
+
 def ends_with_failure(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Return whether a history has a failure that no start, stop or other non-recurring operation has followed."""
     newest = max((each.call_id for each in entries if not each.interval_ms), default=0)

@@ -19,9 +19,8 @@ from manage.actions.sbd import longest_wait
 from manage.common.suggested_fix import advise
 from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.status.health_finding import RISK, UNSEEN, Finding
-from stonith.fence_race import race_delay_ms
 from stonith.sbd import SETTINGS, START_DELAY, TIMING, disks_of, has_automatic_timing, read_settings, start_delay_of
-from stonith.timeline import Timeline
+from stonith.timeline import Timeline, race_delay_ms
 
 _FIX = ("crm cluster health", "sbd", "--fix")
 _TOLERATED_RACE_DELAYS = 3

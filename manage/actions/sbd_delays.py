@@ -16,8 +16,7 @@ from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.configuration.properties import property_value
 from manage.configuration.property_synonyms import property_names
 from manage.configuration.working_copy import WorkingCopy
-from stonith.fence_race import race_delay_ms
-from stonith.timeline import Layout
+from stonith.timeline import Layout, race_delay_ms
 
 RANDOM, _TIMEOUT = "pcmk_delay_max", "fencing-timeout"
 _FORMER_RANDOM, _FORMER_PRIORITY_DELAY_S = "30s", 60

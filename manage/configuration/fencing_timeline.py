@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from cib.configuration import cluster_options
 from cib.document import Document
-from cib.values.scalars import interval_ms_or
 from crmd.recorded.fencer_adapter import devices_of
 from stonith.timeline import Layout, Timeline
 
@@ -15,5 +14,4 @@ def timeline_of(document: Document, layout: Layout, msgwait_s: int) -> Timeline:
     """Return the fencing times of a configuration."""
     options = cluster_options(document)
     fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
-    priority_delay_ms = interval_ms_or(options.values.get(PRIORITY_DELAY))
-    return Timeline(layout, fencing, options.stonith_timeout_ms, priority_delay_ms, msgwait_s)
+    return Timeline(layout, fencing, options.stonith_timeout_ms, options.priority_fencing_delay_ms, msgwait_s)

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 
+from heartbeat.lease_terms import Lease, LeaseTerms
 from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import SetTimer, TimerFired
 from stonith.device import Device, FenceAction, TopologyLevel
@@ -14,6 +15,7 @@ from stonith.events import (
     FencerEvent,
     FencerMembers,
     FencingDone,
+    Race,
     RunAgent,
     SendFencer,
 )
@@ -27,6 +29,14 @@ METADATA = (
     )
 )
 NO_REBOOT = METADATA.replace('<action name="reboot"/>', "")
+FIRST_CLOSES, SECOND_OPENS, SECOND_CLOSES, FIRST_SLOT = 5000, 30_000, 45_000, 160_000
+GAP_MS = SECOND_OPENS - FIRST_CLOSES
+
+
+def race(*, held: bool) -> Race:
+    """Return a race whose last contact was at the time 0."""
+    terms = LeaseTerms("n1" if held else "n2", FIRST_CLOSES, SECOND_OPENS, SECOND_CLOSES, 70_000, 80_000, 20_000)
+    return Race(Lease("n1", (terms,), Milliseconds(0), Milliseconds(0), is_leader=True), held, GAP_MS)
 
 
 class Largest:
@@ -67,9 +77,9 @@ class Bench:
         self.give(FencerMembers(("n1",), (("n2", 1),)))
         self.give(FenceRequested(1, "n2", action, 60_000, "crmd", WALL, **{"for_loss": True, **request}))
 
-    def wait(self) -> None:
-        """Advance the clock to the delay timer that was just set."""
-        (timer,) = [each for each in self.out if isinstance(each, SetTimer) and "delay" in each.name]
+    def wait(self, kind: str = "delay") -> None:
+        """Advance the clock to the timer of this kind that was just set."""
+        (timer,) = [each for each in self.out if isinstance(each, SetTimer) and kind in each.name]
         self.now = timer.at
         self.give(TimerFired(timer.name))
 

@@ -125,7 +125,7 @@ def test_request_for_a_past_incarnation_is_rejected_and_not_delegated() -> None:
 
 def test_device_with_a_lost_result_may_act_until_its_timeout() -> None:
     bench = Bench()
-    bench.configure(static("ipmi", pcmk_off_retries="1"))
+    bench.configure(static("ipmi", pcmk_off_retries="1", pcmk_off_action="reboot"))
     bench.give(view("n1", "n3", life=4))
     bench.ask(timeout_ms=20_000)
     run = bench.run().run

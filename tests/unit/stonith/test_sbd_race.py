@@ -4,15 +4,15 @@ import pytest
 
 from ipc.timers import SetTimer, TimerFired
 from stonith.device import Device
-from stonith.events import FenceRequested, Race
-from tests.unit.stonith.bench import WALL, Bench
+from stonith.events import FenceRequested
+from tests.unit.stonith.bench import SECOND_OPENS, WALL, Bench, race
 
 
 def reading_own_slot() -> Bench:
     bench = Bench()
     bench.configure(Device("sbd", "fence_sbd", {"pcmk_host_list": "n1 n2"}))
-    bench.give(FenceRequested(1, "n2", "reboot", 60_000, "crmd", WALL, race=Race(3000, 1500, runs_more=False)))
-    bench.give(TimerFired("fence:delay:1"))
+    bench.give(FenceRequested(1, "n2", "reboot", 60_000, "crmd", WALL, race=race(held=False)))
+    bench.wait()
     assert (bench.run().action, bench.run().parameters["port"]) == ("status", "n1")
     return bench
 
@@ -31,3 +31,10 @@ def test_message_in_own_slot_postpones_fencing_once() -> None:
     assert SetTimer("fence:delay:1", bench.now + 60_000) in bench.out
     bench.give(TimerFired("fence:delay:1"))
     assert bench.run().action == "reboot"
+
+
+def test_own_slot_is_also_read_if_the_window_is_already_open() -> None:
+    bench = Bench(now=SECOND_OPENS)
+    bench.configure(Device("sbd", "fence_sbd", {"pcmk_host_list": "n1 n2"}))
+    bench.lose(race=race(held=False))
+    assert (bench.run().action, bench.run().parameters["port"]) == ("status", "n1")

@@ -4,9 +4,8 @@ import pytest
 
 from stonith.device import Device, TopologyLevel
 from stonith.events import DevicesChanged
-from stonith.fence_race import race_delay_ms
 from stonith.sbd import start_delay_of
-from stonith.timeline import Layout, Timeline
+from stonith.timeline import Layout, Timeline, race_delay_ms
 
 PAIR, TRIO, WITH_QUORUM_DEVICE = Layout(3000, True), Layout(3000, False), Layout(6600, False, 30_000)
 BMC, KDUMP = Device("bmc", "fence_ipmilan", {}), Device("kdump", "fence_kdump", {"timeout": "10"})
@@ -33,15 +32,15 @@ def expected_s(times, *, wins_race=True, last_ms=0):
 @pytest.mark.parametrize(
     ("times", "start_delay_s", "fencing_s"),
     [
-        pytest.param(timeline(PAIR, sbd()), 43, 35, id="pair"),
+        pytest.param(timeline(PAIR, sbd()), 54, 45.5, id="pair"),
         pytest.param(timeline(TRIO, sbd()), 38, 30, id="three nodes"),
         pytest.param(timeline(WITH_QUORUM_DEVICE, sbd()), 72, 30, id="quorum device"),
-        pytest.param(timeline(Layout(30_000, True), sbd(), msgwait_s=120), 163, 128, id="Azure"),
+        pytest.param(timeline(Layout(30_000, True), sbd(), msgwait_s=120), 171, 135.5, id="Azure"),
         pytest.param(timeline(PAIR, sbd(pcmk_delay_max="30s"), priority_s=60), 128, 105, id="version 1.0.0"),
-        pytest.param(timeline(PAIR, sbd(pcmk_delay_base="n1:20s")), 58, 50, id="fixed delay"),
+        pytest.param(timeline(PAIR, sbd(pcmk_delay_base="n1:20s")), 74, 50, id="fixed delay"),
         pytest.param(timeline(TRIO, sbd(delay="7")), 45, 37, id="agent delay"),
         pytest.param(timeline(TRIO, KDUMP, sbd()), 58, 50, id="after kdump"),
-        pytest.param(timeline(PAIR, BMC, sbd()), 103, 0, id="after a BMC"),
+        pytest.param(timeline(PAIR, BMC, sbd()), 132, 0, id="after a BMC"),
     ],
 )
 def test_start_delay_and_estimate(times, start_delay_s, fencing_s):

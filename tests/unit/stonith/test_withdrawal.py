@@ -4,7 +4,6 @@ import pytest
 
 from stonith.device import Device, TopologyLevel
 from stonith.events import AgentRan, FenceRequested, FencerMembers, KillAgent, PeerSaid, QuorumLost
-from stonith.fencer import LATE_EFFECT_MS
 from stonith.messages import ForwardRequest, ShareRecords
 from tests.unit.stonith.bench import METADATA, WALL, Bench, static
 
@@ -18,6 +17,17 @@ def fencing(*devices, levels=(), metadata=METADATA, **request):
     bench = Bench(now=0)
     bench.configure(*devices, levels=levels, metadata=metadata)
     bench.lose(**request)
+    if bench.runs() and bench.run().action == "status":
+        bench.answer(0)
+    return bench
+
+
+def finishing(exit_code, event=BACK, device=IPMI, **settings):
+    """Let the node return while the agent runs, and then end the agent."""
+    bench = fencing(device, **settings)
+    run = bench.run().run
+    assert KillAgent(run) not in bench.give(event)
+    bench.give(AgentRan(run, exit_code, "", "", WALL))
     return bench
 
 
@@ -44,43 +54,56 @@ def test_fencing_for_another_reason_stays():
         assert bench.fencer.resets == ("n2",)
 
 
+def test_an_unreachable_device_gets_no_command_if_the_node_returns_with_it():
+    bench = Bench(now=0)
+    bench.configure(IPMI)
+    bench.lose()
+    bench.now = 9000
+    bench.answer(0)
+    assert not bench.runs()
+    bench.give(BACK)
+    assert is_cancelled(bench)
+
+
+def test_a_running_agent_finishes_and_the_node_is_switched_on():
+    bench = finishing(0)
+    assert (bench.run().action, [each.ok for each in bench.done()]) == ("on", [True])
+
+
 @pytest.mark.parametrize("status", [0, 1])
-def test_a_running_agent_is_killed_and_the_node_is_watched(status):
-    bench = fencing(IPMI)
-    assert KillAgent(bench.run().run) in bench.give(BACK)
+def test_a_failed_agents_command_is_followed_until_the_timeout(status):
+    bench = finishing(1)
     while bench.fencer.resets:
-        bench.wait()
         assert bench.run().action == "status"
         bench.answer(status)
+        if bench.fencer.resets:
+            bench.wait()
     assert is_cancelled(bench)
-    assert bench.now == LATE_EFFECT_MS
+    assert bench.now == 60_000
 
 
-def test_an_unreachable_device_does_not_prolong_the_watch():
-    bench = fencing(IPMI)
-    bench.give(BACK)
-    bench.wait()
-    bench.now += bench.run().timeout_ms
-    bench.answer(None)
-    assert is_cancelled(bench)
-    assert bench.now == LATE_EFFECT_MS
-
-
-def test_a_command_that_takes_effect_is_confirmed_and_the_node_is_switched_on():
-    bench = fencing(IPMI)
-    bench.give(RESUMED)
-    bench.wait()
+def test_a_command_that_takes_effect_late_is_confirmed_and_the_node_is_switched_on():
+    bench = finishing(1, RESUMED)
+    bench.now = 25_000
     bench.answer(2)
     assert (bench.run().action, bench.done()) == ("off", [])
     bench.answer(0)
     assert (bench.run().action, [(each.ok, each.life) for each in bench.done()]) == ("on", [(True, 2)])
 
 
-@pytest.mark.parametrize(("method", "is_killed"), [({}, True), ({"method": "cycle"}, False)])
-def test_a_reboot_is_aborted_only_if_it_switches_off_first(method, is_killed):
+def test_a_command_is_followed_if_the_node_returns_between_two_tries():
+    bench = fencing(IPMI)
+    bench.answer(1)
+    bench.give(BACK)
+    bench.answer(2)
+    bench.answer(0)
+    assert bench.run().action == "on"
+
+
+@pytest.mark.parametrize(("method", "is_followed"), [({}, True), ({"method": "cycle"}, False)])
+def test_a_reboot_is_followed_only_if_it_switches_off_first(method, is_followed):
     metadata = METADATA.replace("<parameters>", '<parameters><parameter name="power_wait"/>')
-    bench = fencing(static("pdu", **method), metadata=metadata)
-    assert (KillAgent(bench.run().run) in bench.give(BACK)) == is_killed
+    assert is_cancelled(finishing(1, device=static("pdu", **method), metadata=metadata)) != is_followed
 
 
 @pytest.mark.parametrize(("agent", "provides"), [("fence_sbd", ""), ("fence_scsi", "unfencing")])

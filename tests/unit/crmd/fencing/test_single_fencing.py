@@ -155,7 +155,7 @@ def test_starts_wait_for_fencing_of_a_node_that_is_lost_again(device_works: bool
 def test_node_is_admitted_if_its_fencing_ends_during_another_join() -> None:
     """The word of it comes between the other one's request and its confirmation, a few milliseconds later."""
     endings = []
-    for before_ms in range(800, 812, 2):
+    for before_ms in range(900, 914, 2):
         cluster = three(stonith=True)
         cluster.fence_ms, cluster.fence_report_ms = 3000, 6000
         coordinator = cluster.acting_dc()
@@ -178,7 +178,7 @@ def test_node_is_admitted_when_the_controller_that_fenced_it_is_gone() -> None:
     cluster.fence_ok, cluster.power.hangs = False, True
     cluster.install("n1", lost=("n2",))
     cluster.install("n2", lost=("n1",))
-    cluster.run(10_000)
+    cluster.run(60_000)
     cluster.install("n1", "n2")
     cluster.run(1000)
     assert (cluster.acting_dc(), join_of(cluster, "n1")) == ("n1", "pending")
@@ -194,9 +194,11 @@ def test_delayed_fencing_is_cancelled_when_the_node_rejoins() -> None:
         '<nvpair id="fence-h"', '<nvpair id="fence-d" name="pcmk_delay_base" value="8s"/><nvpair id="fence-h"'
     )
     cluster = running_cluster("n1", "n2", cib=delayed)
-    victim = cluster.where("b")[0]
-    boots_by_itself(cluster, victim)
-    cluster.crash_and_view(victim)
+    cluster.install("n1", lost=("n2",))
+    cluster.install("n2", lost=("n1",))
+    cluster.run(5000)
+    assert any("fence.asked" in line for line in cluster.trace)
+    cluster.install("n1", "n2")
     cluster.run(30_000)
     cluster.settle()
 
