@@ -17,7 +17,8 @@ from ipc.time_units import Milliseconds
 
 STALL_MS = 8500
 """How long after the end of its window a stalled node may still send a command, including a margin for clock drift."""
-_SLOT_WINDOW_EXTRA_MS = 5000
+_SLOT_WINDOW_EXTRA_MS = 40_000
+"""The terms cannot change during a failure, so a slot must suffice for an agent that has become much slower."""
 _SLOT_MARGIN_MS = 30_000
 """Covers the error in a node's estimate of its peer's clock, and the drift of both clocks over several hours."""
 _SLOT_UNIT_MS = 20_000
@@ -95,6 +96,11 @@ class Lease(Struct, frozen=True):
     """Whether this node has the lower name. It sets the terms, and the slots follow its clock."""
     leader_ahead_ms: int = 0
     """The leader's monotonic clock minus this node's."""
+    is_renewed: bool = True
+    """Whether the peer acknowledged a message in their last common view.
+
+    Otherwise a command that the peer sent during an earlier partition may still take effect.
+    """
 
     @property
     def is_held(self) -> bool:

@@ -27,6 +27,8 @@ class _Peer:
     heard: tuple[Milliseconds, Milliseconds] | None = None
     """The send time, on the peer's clock, and the arrival time of the last message that this node acknowledges."""
     acknowledged_at: Milliseconds | None = None
+    met_at: int | None = 0
+    """When the first message arrived in the last common view. It is 0 in the first view, and None until then."""
     ahead_ms: int = 0
     """The peer's monotonic clock minus this node's."""
     serial: int = 0
@@ -60,17 +62,22 @@ class FenceLease:
             self._is_in_use = False
 
     def hand_out(self, view: View | None, voters: tuple[str, ...]) -> Lease | None:
-        """Return the lease if `view` lacks the peer, and acknowledge nothing more until `release`."""
+        """Record a view. If it lacks the peer, return the lease and acknowledge nothing more until `release`."""
         name = self._peer_name(voters)
-        if not name or view is None or name in view.names:
+        peer = self._peer
+        if not name or view is None:
+            return None
+        if name in view.names:
+            if peer is not None:
+                peer.met_at = None
             return None
         self._is_in_use = True
-        peer = self._peer
         if peer is None or peer.name != name or not peer.terms or peer.heard is None or peer.acknowledged_at is None:
             return None
         is_leader = self._name < name
         ahead_ms = 0 if is_leader else peer.ahead_ms
-        return Lease(self._name, peer.terms, peer.heard[1], peer.acknowledged_at, is_leader, ahead_ms)
+        is_renewed = peer.met_at is not None and peer.acknowledged_at >= peer.met_at
+        return Lease(self._name, peer.terms, peer.heard[1], peer.acknowledged_at, is_leader, ahead_ms, is_renewed)
 
     @property
     def news(self) -> LeaseNews | None:
@@ -107,6 +114,8 @@ class FenceLease:
         if peer is None or (peer.name, peer.process) != (sender.name, message.process):
             peer = self._peer = _Peer(sender.name, message.process)
         peer.request = message.request
+        if peer.met_at is None:
+            peer.met_at = now
         if message.acknowledges is not None and message.acknowledges[0] == self._process:
             peer.acknowledged_at = message.acknowledges[1]
         if self._is_in_use:
