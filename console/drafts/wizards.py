@@ -13,7 +13,7 @@ from cib.tree.xml import descendants
 from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions
+from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions, require_separate_bmcs
 from manage.agents.metadata import AgentMetadata
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.load_objects import load_objects
@@ -160,4 +160,5 @@ def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given:
     taken = next((device.id for device in made if copy.find(device.id) is not None), "")
     if taken:
         raise Failure(exit_codes.EXISTS, f"{taken} is already configured: edit the existing device instead")
+    require_separate_bmcs(copy.document, made)
     load_objects(copy, [parse_line(line) for line in lines(made)], "update")

@@ -14,7 +14,7 @@ import msgspec
 
 from cib.requests import Request
 from cib.typed_views.empty_cib import empty_document
-from crmd.classic_import.fencing import FencingProblem, convert_line, only_on
+from crmd.classic_import.fencing import FencingProblem, FoundDevice, convert_line, only_on
 from crmd.classic_import.haresources import Resource, ResourceLine, ServiceAddress
 from crmd.classic_import.import_plan import (
     ImportPlan,
@@ -28,6 +28,8 @@ from crmd.classic_import.import_record import GROUP_PREFIX, RECORD, file_digest,
 from crmd.classic_import.primitives import FindScript, KnowsStatus, convert
 from heartbeat.config.cib_import_settings import StonithLine
 from ipc.text.config_file_errors import Problem, render
+from stonith.bmc_ownership import ownership_faults
+from stonith.device import Device, is_same_node
 
 PREFERENCE = "100"
 """The score of a group's preferred node. It beats stickiness 0 and loses to stickiness INFINITY."""
@@ -168,6 +170,7 @@ def _devices(
     warnings: list[str],
 ) -> tuple[PlannedPrimitive, ...]:
     devices: list[PlannedPrimitive] = []
+    line_of: dict[str, int] = {}
     file = settings.config / "ha.cf"
     for stonith in settings.stonith:
         try:
@@ -175,11 +178,25 @@ def _devices(
         except FencingProblem as error:
             problems.append(Problem("error", file, stonith.line, str(error), error.value, error.expected))
             continue
-        device = msgspec.structs.replace(found.primitive, id=unique(found.base))
+        device = msgspec.structs.replace(_with_bmc_owner(found, settings.nodes), id=unique(found.base))
         devices.append(device)
+        line_of[device.id] = stonith.line
         if found.only_from:
             constraints.append(only_on(device, found.only_from))
+    for fault in ownership_faults([Device(each.id, each.type, dict(each.parameters)) for each in devices]):
+        text = f"{fault.device.id} will not be used for fencing: {fault.text}"
+        warnings.append(render(Problem("warning", file, line_of[fault.device.id], text)))
     return tuple(devices)
+
+
+def _with_bmc_owner(found: FoundDevice, nodes: Sequence[str]) -> PlannedPrimitive:
+    """Add the missing host list of a BMC that only one node of a pair operates. It can only be meant for the peer."""
+    primitive = found.primitive
+    peers = [node for node in nodes if not is_same_node(node, found.only_from)]
+    faults = ownership_faults([Device("", primitive.type, dict(primitive.parameters))])
+    if len(nodes) == 2 and len(peers) == 1 and any(each.kind == "no-host-list" for each in faults):
+        return msgspec.structs.replace(primitive, parameters=(*primitive.parameters, ("pcmk_host_list", peers[0])))
+    return primitive
 
 
 def _risks(groups: Iterable[PlannedGroup]) -> list[str]:

@@ -8,6 +8,7 @@ from cib.configuration import ConfiguredNode, FencingLevel, fencing_devices, fen
 from cib.document import Document
 from ipc.time_units import WallSeconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
+from stonith.bmc_ownership import OwnershipFault, ownership_faults
 from stonith.device import Device, TopologyLevel
 from stonith.device_query import DeviceQuery, Question
 from stonith.events import AgentRan, DevicesChanged, RunAgent
@@ -22,12 +23,14 @@ _CAUSES = {OperationStatus.NOT_INSTALLED: NO_DEVICE, OperationStatus.TIMEOUT: TI
 def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) -> DevicesChanged:
     """Return the configured fence devices and levels, expanding attribute-based levels to node names.
 
-    `concurrent` and `watchdog_ms` are the cluster options concurrent-fencing and fencing-watchdog-timeout.
+    `concurrent` and `watchdog_ms` are the cluster options concurrent-fencing and fencing-watchdog-timeout. Devices that
+    are stopped or that break the rule of `stonith.bmc_ownership` are omitted.
     """
     every = _enabled_devices(document)
     own = [static_names(device) for device in every if device.agent == SELF_FENCING]
     hosts = None if not own or () in own else tuple(name for names in own for name in names)
-    devices = tuple(device for device in every if device.agent != SELF_FENCING)
+    unsafe = {fault.device.id for fault in ownership_faults(every)}
+    devices = tuple(device for device in every if device.agent != SELF_FENCING and device.id not in unsafe)
     topology = fencing_topology(document)
     known = nodes(document) if any(level.target_attribute for level in topology) else ()
     levels = tuple(each for level in topology for each in _levels(level, known))
@@ -37,6 +40,11 @@ def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) ->
 def watchdog_devices(document: Document) -> list[Device]:
     """Return the enabled fence devices that represent self-fencing by watchdog."""
     return [device for device in _enabled_devices(document) if device.agent == SELF_FENCING]
+
+
+def bmc_faults(document: Document) -> list[OwnershipFault]:
+    """Return the faults of the enabled devices that are not used because they could reset the wrong node."""
+    return ownership_faults(_enabled_devices(document))
 
 
 def _enabled_devices(document: Document) -> list[Device]:
@@ -53,6 +61,10 @@ def device_query(document: Document, question: Question, name: str, timeout_ms: 
     """
     if question == "devices":
         return DeviceQuery(devices_of(document, concurrent=True), question, name, timeout_ms)
+    if fault := next((each for each in bmc_faults(document) if each.device.id == name), None):
+        query = DeviceQuery(DevicesChanged(()), question, name)
+        query.problems = [f"{name} is not used for fencing: {fault.text}"]
+        return query
     every = tuple(Device(each.id, each.type, each.parameters) for each in fencing_devices(document))
     return DeviceQuery(DevicesChanged(every), question, name, timeout_ms)
 

@@ -28,6 +28,7 @@ from ipc.tool_error import Failure
 from manage.actions.edit_configuration import set_property
 from manage.actions.procedure import ProcedureContext, ProcedureError, require_approval, settle
 from manage.actions.wait_for_controller import wait_for_controller
+from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP
 from manage.configuration.systemd_units_check import check_units
 from manage.configuration.verify import verify_cib
 
@@ -108,12 +109,15 @@ def _wait_for_configuration(context: ProcedureContext) -> None:
 
 
 def summarize(theirs: PacemakerCluster) -> MigrationSummary:
-    """Return which parts of the configuration will be migrated. Raise ProcedureError if it violates the schema."""
+    """Return which parts of the configuration will be migrated. Raise ProcedureError if it cannot be used."""
     document = our_cib(theirs.document)
     reports = verify_cib(document)
     errors = tuple(f"  {each.sentence()}" for each in reports if each.code.startswith("schema."))
     if errors:
         raise ProcedureError("cannot migrate because the configuration has errors; nothing was changed", errors)
+    if unsafe := tuple(f"  {each.sentence()}" for each in reports if each.code == BMC_OWNERSHIP):
+        text = "cannot migrate, because these fence devices would not be used. Correct them in Pacemaker first"
+        raise ProcedureError(f"{text}; nothing was changed", unsafe)
     root = Document.from_bytes(document).root
     counts = {
         "nodes": len(root.findall("configuration/nodes/node")),

@@ -9,6 +9,7 @@ from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS, RECOVERY_P
 from cib.document import Document
 from cib.values.validation_reports import Report
 from crmd.messages import Divergence
+from host.health.bmc_findings import about_bmc_ownership
 from host.health.database_replication import about_replication
 from host.health.failover.findings import about_failover
 from host.health.failover.readiness import Observed, assess_failover
@@ -16,6 +17,7 @@ from ipc.access.secret_masking import MASK
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
+from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP
 from manage.configuration.masked_secrets import owner_of
 from manage.configuration.monitors_check import check_monitors, unmonitored
 from manage.configuration.sections import is_object, resource_default_names
@@ -53,7 +55,8 @@ def all_findings(
     if (run := rolling_restart_record.read(document)) is not None:
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
-    live = [*live, *about_recovery_policy(document), *about_masks(document, model)]
+    live = [*live, *about_recovery_policy(document), *about_masks(document, model), *about_bmc_ownership(document)]
+    reports = [each for each in reports if each.code != BMC_OWNERSHIP]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -12,7 +12,7 @@ from cib.configuration import cluster_options, fenceable_nodes, fencing_devices
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
-from crmd.recorded.fencer_adapter import devices_of
+from crmd.recorded.fencer_adapter import bmc_faults, devices_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions.sbd_checks import about_reliability
@@ -60,6 +60,8 @@ class FencingTest(Struct, frozen=True):
     """The result for each node that uses watchdog fencing. Empty in a stored result."""
     unknown: list[str] = field(default_factory=list)
     """Nodes that depend on a watchdog that could not be checked."""
+    unsafe: dict[str, str] = field(default_factory=dict)
+    """The explanation for each device that is neither used nor tested, because it could reset the wrong node."""
 
     @property
     def failed(self) -> int:
@@ -78,6 +80,7 @@ class FencingTest(Struct, frozen=True):
             f"no fence device can fence {node}: if the node fails, its resources will not fail over"
             for node in self.out_of_reach
         ]
+        results += _describe_unsafe(self.unsafe)
         results += [each.text for each in self.watchdogs.values() if each.ok is False]
         results += [f"it is unknown whether {node} can be fenced: {self.watchdogs[node].text}" for node in self.unknown]
         return results + [
@@ -102,7 +105,12 @@ class FencingTest(Struct, frozen=True):
     def is_good(self) -> bool:
         """Whether every node can be fenced and all configured devices and watchdogs passed."""
         unarmed = any(each.ok is False for each in self.watchdogs.values())
-        return not (self.failed or self.unasked or self.out_of_reach or self.of_no_use or self.unknown or unarmed)
+        has_useless_device = self.of_no_use or self.unsafe
+        return not (self.failed or self.unasked or self.out_of_reach or has_useless_device or self.unknown or unarmed)
+
+
+def _describe_unsafe(unsafe: Mapping[str, str]) -> tuple[str, ...]:
+    return tuple(f"{device} is not used for fencing: {text}" for device, text in unsafe.items())
 
 
 def check_all_devices(
@@ -122,13 +130,15 @@ def check_all_devices(
     document = backend.parsed()
     configured = devices_of(document, concurrent=True)
     used = {device.id for device in configured.devices}
-    stopped = [device.id for device in fencing_devices(document) if device.id not in used]
+    unsafe = {fault.device.id: fault.text for fault in bmc_faults(document)}
+    stopped = [device.id for device in fencing_devices(document) if device.id not in used and device.id not in unsafe]
     by_watchdog = watchdog_nodes(document) if cluster_options(document).stonith_enabled else []
     if not used and not by_watchdog:
         more = f" (stopped: {', '.join(stopped)})" if stopped else ""
         raise Failure(
             exit_codes.CONFIG,
             f"no fence device is in use{more}, so the resources of a failed node cannot be recovered safely",
+            _describe_unsafe(unsafe),
         )
     answers: dict[str, tuple[DeviceAnswer, ...]] = {}
     unasked: dict[str, str] = {}
@@ -156,7 +166,7 @@ def check_all_devices(
     unreached = [node for node in no_device if node not in by_watchdog or node in unarmed]
     unknown = [node for node, each in watchdogs.items() if each.ok is None and node in no_device]
     useless = devices_without_targets(names, answers)
-    return FencingTest(answers, unasked, unreached, useless, stopped, min(times, default=0), watchdogs, unknown)
+    return FencingTest(answers, unasked, unreached, useless, stopped, min(times, default=0), watchdogs, unknown, unsafe)
 
 
 def _with_sbd_state(

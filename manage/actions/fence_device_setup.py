@@ -6,11 +6,16 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
+from cib.document import Document
+from crmd.recorded.fencer_adapter import devices_of
+from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.actions.fence_device_queries import run_locally
 from manage.agents.metadata import AgentMetadata, AgentParameter
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.agents_check import CLUSTER_SUPPLIED_PARAMETERS, is_bmc_agent
 from manage.language.word_splitting import quote
+from stonith.bmc_ownership import ownership_faults
 from stonith.device import Device, is_same_node
 from stonith.device_check import Checkup
 from stonith.events import DevicesChanged
@@ -114,6 +119,14 @@ def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: De
         named = any(plug != node for node, plug in plugs.items())
         common |= {"pcmk_host_map": format_host_map(plugs)} if named else {"pcmk_host_list": " ".join(nodes)}
     return [Device("fencing", agent, common)]
+
+
+def require_separate_bmcs(document: Document, made: Sequence[Device]) -> None:
+    """Raise Failure if the new devices would use one BMC for several nodes, also together with configured devices."""
+    names = {device.id for device in made}
+    for fault in ownership_faults([*devices_of(document, concurrent=True).devices, *made]):
+        if fault.device.id in names:
+            raise Failure(exit_codes.CONFIG, f"cannot configure {fault.device.id}: {fault.text}")
 
 
 def check_devices_locally(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:

@@ -6,7 +6,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from cib.errors import CibError
-from cib.tree.xml import Element
+from cib.tree.xml import Element, to_line
 from ipc.lazy_import import on_demand
 from manage.change.instance_layout import may_remove_instances
 from manage.cib_backend import Backend
@@ -16,12 +16,13 @@ if TYPE_CHECKING:
     from cib.values.validation_reports import Report
     from manage.change import removals, stopping
     from manage.change.removals import Removals
-    from manage.configuration import precommit_checks
+    from manage.configuration import bmc_ownership_check, precommit_checks
     from manage.configuration.precommit_checks import CheckPolicy
     from manage.effects import prediction
     from manage.effects.prediction import PredictedEffects
     from manage.simulation.cluster_plan import ClusterPlan
 else:
+    bmc_ownership_check = on_demand("manage.configuration.bmc_ownership_check")
     precommit_checks = on_demand("manage.configuration.precommit_checks")
     prediction = on_demand("manage.effects.prediction")
     removals = on_demand("manage.change.removals")
@@ -32,7 +33,7 @@ class Review:
     """The verdict on a change, which is the same for every interface.
 
     The base of `change` is the current CIB, with its status. A caller that already has the plan of that CIB passes it
-    as `plan`. Without `checks`, the change has no problems.
+    as `plan`. Without `checks`, only a BMC that would fence the wrong node is a problem.
     """
 
     def __init__(
@@ -47,7 +48,10 @@ class Review:
     def problems(self) -> list[Report]:
         """The errors and warnings that the change introduces. Earlier errors are repeated as warnings."""
         if self._checks is None:
-            return []
+            before, after = self.change.base, self.change.cib
+            if _possible_fence_devices(before) == _possible_fence_devices(after):
+                return []
+            return bmc_ownership_check.new_ownership_errors(before, after)
         found = precommit_checks.check_change(self.change, self._backend, self._checks, lambda: self.interrupts_service)
         is_cluster = self._backend.live or self._checks.as_live or self._checks.agent_source is not None
         if is_cluster and self._left_running:
@@ -154,3 +158,9 @@ class Review:
         except CibError:
             return None
         return effects
+
+
+def _possible_fence_devices(cib: Element) -> list[str]:
+    """Return the XML of the top-level resources that may contain a fence device."""
+    path = "configuration/resources/*[descendant-or-self::*[@class = 'stonith' or @template]]"
+    return [to_line(each) for each in cib.xpath(path)]

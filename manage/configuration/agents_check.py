@@ -33,6 +33,7 @@ from manage.configuration.systemd_units_check import UnitsCheck
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.agent_names import agent_text
 from manage.language.typo_warnings import STANDARD_OPERATIONS
+from stonith.bmc_ownership import BMC_AGENTS
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
 """Fence device parameters that are meant for the cluster, not the agent."""
@@ -239,7 +240,9 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
         if name and not _is_general(name, standard):
             text = f"the agent does not know the parameter '{name}'{did_you_mean(name, sorted(known))}"
             reports.append(Report("agent.parameter.unknown", "warning", text, "primitive", identifier))
-    if standard == "stonith" and not by_reference and not given & _TARGET_PARAMETERS and is_bmc_agent(metadata):
+    # The known BMC agents are subject to a strict rule. The metadata of other agents allows only a guess.
+    is_unknown_agent = standard == "stonith" and not any(each.get("type") in BMC_AGENTS for each in sources)
+    if is_unknown_agent and not by_reference and not given & _TARGET_PARAMETERS and is_bmc_agent(metadata):
         text = (
             "the device has no host list. If it controls the BMC of one machine, fencing any other node "
             "would reset the wrong machine and be reported as successful, which can corrupt data. "

@@ -20,6 +20,7 @@ from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.agents_check import SHORT_TIMEOUT, AgentSource, as_warnings, check_agents
+from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP
 from manage.configuration.resources_check import check_for_cluster, check_resources, missing_monitors
 from manage.configuration.secrets_check import NOT_STORED, check_secrets, check_stored_secrets
 from manage.configuration.values_check import INVALID_VALUE, check_values
@@ -143,7 +144,8 @@ def check_single_change(copy: WorkingCopy, backend: Backend, interrupts_service:
     """Check the result of a command that sets or deletes one value of a resource.
 
     Scripts pass through states that a commit would reject. A problem is therefore an error only if the change
-    interrupts a service, and if the problem would keep that service down or run an address twice.
+    interrupts a service, and if the problem would keep that service down or run an address twice. A BMC
+    that would fence the wrong node is always an error.
     """
     found = [each for each in check_resources(copy, backend, whole=False) if each.code != INVALID_VALUE]
     if found:  # Earlier problems of the same resource are not this command's concern.
@@ -154,7 +156,7 @@ def check_single_change(copy: WorkingCopy, backend: Backend, interrupts_service:
     is_harmful = [each.code in _HARMFUL and (each.severity == "error" or each.code == _META_VALUE) for each in reports]
     is_strict = any(is_harmful) and interrupts_service()
     return [
-        replace(each, severity="error" if is_strict and harms else "warning")
+        each if each.code == BMC_OWNERSHIP else replace(each, severity="error" if is_strict and harms else "warning")
         for each, harms in zip(reports, is_harmful, strict=True)
     ]
 
@@ -169,13 +171,18 @@ def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] |
     reports = [report.at(0, report.column) for report in _reports(copy.cib)] + (agents or [])
     if not since_base or not reports:
         return reports
-    known = {(r.code, r.id, r.text) for r in _reports(copy.base)}
-    is_new = [(report.code, report.id, report.text) not in known for report in reports]
+    known = set(map(_identity, _reports(copy.base)))
+    is_new = [_identity(report) not in known for report in reports]
     return [
         report if new else as_warnings([report])[0]
         for report, new in zip(reports, is_new, strict=True)
         if new or report.severity == "error"
     ]
+
+
+def _identity(report: Report) -> tuple[str, str, str]:
+    """Return the key by which a problem is recognised after a change. A BMC may be corrected in several steps."""
+    return report.code, report.id, "" if report.code == BMC_OWNERSHIP else report.text
 
 
 def _reports(cib: Element) -> list[Report]:

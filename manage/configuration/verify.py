@@ -15,6 +15,7 @@ from cib.values.scalars import INFINITY, is_false, is_true, score_or
 from cib.values.validation_reports import Report, Severity
 from ipc.version import NAME
 from manage.configuration.attribute_precedence import check_overridden
+from manage.configuration.bmc_ownership_check import check_bmc_ownership
 from manage.configuration.fencing_check import check_fencing
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.resource_references import constraints_of, matches, references_of, tag_and_template_members
@@ -39,6 +40,7 @@ def verify(document: Document) -> list[Report]:
         reports += [
             *check(document),
             *check_ignored_constraints(document),
+            *check_bmc_ownership(document),
             *check_fencing(document),
             *check_overridden(document),
         ]

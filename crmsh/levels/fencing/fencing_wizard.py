@@ -24,6 +24,7 @@ from manage.actions.fence_device_setup import (
     lines,
     parse,
     questions,
+    require_separate_bmcs,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
 from manage.change.review import Review
@@ -84,6 +85,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
             f"{', '.join(taken)} is already configured: to change it, run 'crm configure edit {taken[0]}'"
         )
     made = [replace(device, id=session.copy.free_id(device.id)) for device in made]
+    require_separate_bmcs(session.copy.document, made)
     session.info(f"querying the power status of the nodes with {agent}; no node is fenced")
     _check_results(session, check_devices_locally(made, nodes), nodes)
     try:

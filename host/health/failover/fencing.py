@@ -18,12 +18,9 @@ from manage.status.failover_readiness import FailoverReason
 from manage.status.health_finding import NEVER_RESET, RISK, UNSEEN, WRONG, Finding
 from manage.status.model import FencingView
 from manage.status.stopped_resources import listed
+from stonith.bmc_ownership import IPMI_AGENTS, is_bmc
 from stonith.device import Device, is_same_node
 from stonith.host_mapping import in_static_list, may_fence
-
-IPMI_AGENTS = frozenset(
-    {"fence_ipmilan", "fence_ipmilanplus", "fence_idrac", "fence_imm", "fence_ilo3", "fence_ilo4", "fence_ilo5"}
-)
 
 
 class FencingReadiness:
@@ -142,5 +139,7 @@ class FencingReadiness:
             cause = f"the device uses {host}, but {own}"
         else:
             return None
-        advice = advise("Correct the device's address", "crm configure edit", device.id)
+        # Swapped addresses must be corrected in one commit, because two nodes cannot share a BMC in between.
+        partners = [each.id for each in self._fencing.devices if other and is_bmc(each) and may_fence(each, other)]
+        advice = advise("Correct the device's address", "crm configure edit", *dict.fromkeys((device.id, *partners)))
         return Finding.of(level, code, summary, cause, remedy=advice, resources=(device.id,), node=target)

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 from cib.catalogue.resource_meta import EXCLUDE_FILES, FILES
 from host.health.failover import servers
 from host.health.failover.dependencies import StartOrder, ancestry, primitives_of
-from host.health.failover.fencing import IPMI_AGENTS
 from host.health.failover.listeners import Listeners
 from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Scope
 from host.health.failover.requirements import PROGRAM_S, Requirements
@@ -46,6 +45,7 @@ from ocf.lib.run_program import SYSTEM_PATH
 from pengine.constants import CLONE, STOPPED
 from pengine.explain.service_availability import ADDRESSES
 from pengine.working_set.cluster_model import Cluster, Node, Resource
+from stonith.bmc_ownership import IPMI_AGENTS
 
 _REPORT_S = 0.2
 """How often results are sent, so that few are lost if a later check hangs."""

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from cib.document import Document
 from crmd.client import ClientError
+from crmd.recorded.fencer_adapter import bmc_faults
 from heartbeat.preflight_checks import next_boot_errors
 from host.health.upgrade.agents import about_agents, about_boot_addresses
 from host.health.upgrade.on_nodes import NOT_RUN
@@ -18,6 +19,7 @@ from manage.actions.maintenance_end import steps_when_managed
 from manage.cib_backend import Backend, own_name
 from manage.common.suggested_fix import advise
 from manage.configuration.agents_check import check_agents
+from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP, remedy_for
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.conditions import cluster_of
@@ -74,10 +76,16 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
 
 def _about_configuration(document: Document) -> Iterator[Finding]:
     for report in (*verify(document), *check_agents(WorkingCopy(document.root), None, whole=True)):
-        if report.severity == "error" and report.code != "agent.missing":
+        if report.severity == "error" and report.code not in ("agent.missing", BMC_OWNERSHIP):
             level = WRONG if report.code.startswith("schema.") else RISK
             summary = "the installed version rejects a part of the configuration"
             yield Finding.of(level, "upgrade.configuration", summary, report.at(0).sentence())
+    for fault in bmc_faults(document):
+        name = fault.device.id
+        summary = f"the installed version would not fence with {name}, because the device could reset the wrong node"
+        yield Finding.of(
+            WRONG, "upgrade.fence-device", summary, fault.cause, remedy=remedy_for(fault), resources=(name,)
+        )
     for step in steps_when_managed(document):
         yield Finding.of(
             WRONG,

@@ -6,7 +6,7 @@ import re
 from hashlib import md5
 from xml.sax.saxutils import quoteattr
 
-_DEVICE, _SERVICE = 'class="stonith" type="fence_ipmilan"', 'class="ocf" provider="heartbeat" type="Dummy"'
+_DEVICE, _SERVICE = 'class="stonith" type="fence_apc_snmp"', 'class="ocf" provider="heartbeat" type="Dummy"'
 SECRET = "the-secret-of-the-device"
 AT = 1_767_600_000
 """When everything happened."""
@@ -46,8 +46,9 @@ def cluster(status: str, quorum: str = "1") -> str:
 <crm_config><cluster_property_set id="o"><nvpair id="o1" name="cluster-name" value="shop"/>
 <nvpair id="o2" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
 <nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
-<resources><primitive id="power" class="stonith" type="fence_ipmilan"><instance_attributes id="power-p">
+<resources><primitive id="power" class="stonith" type="fence_apc_snmp"><instance_attributes id="power-p">
 <nvpair id="power-p-1" name="password" value="{SECRET}"/><nvpair id="power-p-2" name="pcmk_host_list" value="n1 n2"/>
+<nvpair id="power-p-3" name="ip" value="pdu"/>
 </instance_attributes></primitive><primitive id="web" class="ocf" provider="heartbeat" type="Dummy"/>
 <primitive id="job" class="ocf" provider="heartbeat" type="Dummy"/></resources>
 <constraints><rsc_order id="job-last" first="web" then="job"/></constraints>

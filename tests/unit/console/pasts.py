@@ -42,7 +42,7 @@ FRAME = f"since={int(BEGAN)}&until={int(BEGAN) + 3600}"
 
 
 POWER = (
-    '<primitive id="power" class="stonith" type="fence_ipmilan"><instance_attributes id="power-p">'
+    '<primitive id="power" class="stonith" type="fence_apc_snmp"><instance_attributes id="power-p">'
     '<nvpair id="power-p-ip" name="ip" value="192.0.2.1"/><nvpair id="power-p-pw" name="password" value="PASSWORD"/>'
     "</instance_attributes></primitive>"
 )

@@ -48,7 +48,7 @@ def test_configuration_formats_are_negotiated_and_mask_secrets(program: Program)
     assert [each["id"] for each in found["objects"] if each["kind"] == "primitive"] == ["job", "power", "web"]
     program.asks("GET", "configuration", status=304, if_none_match='"0.5"')
     power = program.asks("GET", "configuration/power")
-    assert power["params"] == {"password": "******", "pcmk_host_list": "n1 n2"}
+    assert power["params"] == {"password": "******", "pcmk_host_list": "n1 n2", "ip": "pdu"}
     assert program.asks("GET", "configuration/web", accept="text/x-crm") == "primitive web Dummy\n"
     for kind in ("application/xml", "text/x-crm", "application/json"):
         for address in ("configuration", "configuration/power"):

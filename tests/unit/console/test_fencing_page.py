@@ -23,7 +23,7 @@ def test_a_node_in_both_the_host_list_and_the_host_map_is_listed_once(tmp_path):
         assert '<td data-label="fences">n1, n2, n3</td>' in person.page
 
     device = (
-        '<primitive id="bmc" class="stonith" type="fence_ipmilan"><instance_attributes id="bmc-settings">'
+        '<primitive id="bmc" class="stonith" type="fence_apc"><instance_attributes id="bmc-settings">'
         '<nvpair id="bmc-list" name="pcmk_host_list" value="n1 n2"/>'
         '<nvpair id="bmc-map" name="pcmk_host_map" value="n2:2;n3:3"/></instance_attributes></primitive>'
     )

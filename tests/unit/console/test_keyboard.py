@@ -37,9 +37,9 @@ def test_a_node_is_confirmed_as_off_by_keyboard(tmp_path: Path) -> None:
                     before = window.tell("document.querySelector('[name=expect]').value")
                     window.go_to("confirm")
                     window.type("n")
-                    changed = LOST.replace("fence_ipmilan", "fence_redfish").replace('epoch="5"', 'epoch="6"')
+                    changed = LOST.replace("fence_apc_snmp", "fence_wti").replace('epoch="5"', 'epoch="6"')
                     loop.call_soon_threadsafe(here.controller.change, changed)
-                    window.wait_for("stonith:fence_redfish")
+                    window.wait_for("stonith:fence_wti")
                     assert window.tell("document.querySelector('[name=expect]').value") != before
                     window.type("2")
                     window.press("Enter")

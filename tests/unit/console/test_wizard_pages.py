@@ -23,6 +23,7 @@ def test_a_new_cluster_gets_fencing_then_an_address_then_a_service(tmp_path: Pat
     editor.opens("/wizards/fencing?agent=fence_ipmilan")
     told = editor.presses(SEE, **{"n1:ip": "192.0.2.1", "username": "admin", "password": SECRET})
     assert "This field is required" in told
+    assert "the BMC of n1 is also the BMC of n2" in editor.presses(SEE, **{"n2:ip": "192.0.2.1"})
     told = editor.presses(SEE, **{"n2:ip": "192.0.2.2"})
     assert "fence-n1 primitive, new" in told
     assert SECRET not in editor.page

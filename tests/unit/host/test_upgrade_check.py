@@ -139,3 +139,10 @@ def test_the_check_neither_fails_nor_blocks_an_installation(tmp_path, check, lim
     program.chmod(0o755)
     script = f"{STEPS.replace('KILL 60', f'KILL {limit}')}\nhome={tmp_path}\ncheck_upgrade"
     assert advice in subprocess.run(["sh", "-ec", script], capture_output=True, text=True, check=True).stdout
+
+
+def test_bmc_without_a_host_list_forbids_the_restart(monkeypatch, tmp_path):
+    monkeypatch.setattr(local_check, "next_boot_errors", lambda *_: [])
+    FakeNodes(monkeypatch, tmp_path, "primitive bmc stonith:fence_ipmilan ip=192.0.2.1")
+    (found,) = obstacles(local_check.check_local_upgrade(LiveBackend()))
+    assert found.remedy.command == "crm resource param bmc set pcmk_host_list NODE"

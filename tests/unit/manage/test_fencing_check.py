@@ -100,9 +100,9 @@ KEYS = (
         (OUTLETS, {}, []),
         (KEYS, {}, ["fencing.provides"]),
     ],
-    ids=["fence_ipmilan", "with a plug", "with its node", "fence_apc", "fence_mpath"],
+    ids=["no host list", "with a plug", "with its node", "fence_apc", "fence_mpath"],
 )
-def test_bmc_without_a_target_node_gives_a_warning(
+def test_unknown_agent_that_resembles_a_bmc_gets_a_warning_without_a_host_list(
     agent: tuple[str, str], parameters: dict[str, str], warned: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It answers `status` whatever node is asked for. The metadata is what Debian's agents declare."""

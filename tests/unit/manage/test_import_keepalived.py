@@ -829,7 +829,7 @@ def test_a_second_import_is_refused_and_another_file_gets_ids_of_its_own(files):
 def test_fencing_is_disabled_only_in_an_empty_cluster(files):
     path, command = files
     assert "stonith-enabled=false" in run(path, f"{command} --dry-run").out
-    run(path, "configure primitive power stonith:fence_ipmilan pcmk_host_list='n1 n2'", force=True)
+    run(path, "configure primitive power stonith:fence_apc pcmk_host_list='n1 n2'", force=True)
     shown = run(path, f"{command} --dry-run").out
     assert ("stonith-enabled" in shown, "is fenced before its virtual IPs fail over" in shown) == (False, True)
 

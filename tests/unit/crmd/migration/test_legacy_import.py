@@ -145,6 +145,17 @@ def test_every_part_of_an_address_has_its_parameter() -> None:
     }
 
 
+def test_bmc_that_one_node_of_a_pair_operates_belongs_to_the_peer() -> None:
+    plan = imported(WEB, stonith=(("stonith_host", NODES[0], "drac3", "10.0.0.2", "admin", "secret"),))
+    assert dict(plan.devices[0].parameters)["pcmk_host_list"] == NODES[1]
+    assert not plan.warnings
+
+
+def test_bmc_without_a_known_owner_is_reported_with_its_line() -> None:
+    (warning,) = imported(WEB, stonith=(("stonith_host", "*", "drac3", "10.0.0.2", "admin", "secret"),)).warnings
+    assert "ha.cf:1: warning: fence_drac will not be used for fencing: the device has no pcmk_host_list" in warning
+
+
 def test_stonith_lines_become_devices_and_enable_fencing() -> None:
     plan = imported(
         WEB,

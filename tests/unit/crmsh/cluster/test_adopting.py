@@ -30,6 +30,7 @@ from ipc.access.secret_files import read_secret
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from lrmd.systemd import drop_in
+from manage.actions.procedure import ProcedureError
 from manage.cib_backend import BackendError
 from manage.configuration.verify import verify_cib
 from manage.frontend.actions.dry_run import MemoryBackend
@@ -375,6 +376,14 @@ def test_preview_names_every_variable_and_ineffective_property(unit_files):
     variables = ("default:2: PCMK_new is", "PCMK_debug has no", "HA_fail_fast is", "PCMK_blackbox is", "PCMK_stderr is")
     for text in (*variables, *properties, "with a rule", "fencing-reaction defaults to panic"):
         assert text in "\n".join(lines)
+
+
+def test_bmc_without_a_host_list_blocks_the_migration():
+    document = theirs()
+    device = b'<primitive id="bmc" class="stonith" type="fence_ipmilan"/>'
+    apply_requests(document, [Request("create", "resources", xml=device)])
+    with pytest.raises(ProcedureError, match="these fence devices would not be used"):
+        summarize(from_pacemaker.PacemakerCluster(read_corosync_conf(CONF, "conf"), b"key", document))
 
 
 def test_invalid_node_option_blocks_the_migration(unit_files, monkeypatch):

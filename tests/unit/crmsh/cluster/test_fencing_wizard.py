@@ -45,6 +45,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     monkeypatch.setenv("PACEKEEPER_FENCE_DIRS", str(tmp_path))
     for name, values in {
         "fence_board": {"plug": "0", "more": "", "known": "10.0.0.*"},
+        "fence_ipmilan": {"plug": "0", "more": "", "known": "10.0.0.*"},
         "fence_outlets": {"plug": "1", "more": '<action name="list"/>', "known": "*one|*two"},
     }.items():
         (tmp_path / name).write_text(AGENT.format(**values))
@@ -168,6 +169,15 @@ def test_invalid_settings_are_reported_and_nothing_is_configured(cib: Path, word
     assert ran.failed
     assert told in ran.err
     assert cib.read_text() == before
+
+
+@pytest.mark.parametrize(
+    "words", ["ip=10.0.0.1", "alpha:ip=10.0.0.1 beta:ip=10.0.0.2 pcmk_host_check=none"], ids=["one BMC", "any node"]
+)
+def test_bmc_for_several_nodes_is_rejected_even_with_force(cib: Path, words: str) -> None:
+    ran = run(cib, f"cluster fence-setup fence_ipmilan {words}", force=True)
+    assert "cannot configure fence-alpha" in ran.err
+    assert (ran.failed, ran.cib) == (True, TWO_NODES)
 
 
 def test_missing_values_are_prompted_for(cib: Path) -> None:

@@ -71,7 +71,7 @@ def test_the_command_that_explain_prints_lets_the_resource_start(cib: Path, faul
 
 @pytest.mark.parametrize("option", ["stonith-enabled", "fencing-enabled"])
 def test_the_advice_enables_fencing_under_either_option_name(cib: Path, option: str) -> None:
-    device = '<primitive id="ipmi" class="stonith" type="fence_ipmilan"/></resources>'
+    device = '<primitive id="pdu" class="stonith" type="fence_apc"/></resources>'
     cib.write_text(TWO_NODES.replace("stonith-enabled", option).replace("</resources>", device))
     follow_advice(cib, lambda each: each.code == "fencing.disabled")
 

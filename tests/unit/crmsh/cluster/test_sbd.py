@@ -399,7 +399,7 @@ def test_automatic_timing_keeps_the_administrators_values(automatic: Path) -> No
 @pytest.mark.parametrize("is_shared", [False, True], ids=["only SBD", "another device"])
 def test_long_timeout_is_reported_and_purged_unless_another_device_uses_it(automatic: Path, is_shared: bool) -> None:
     if is_shared:
-        device = '<primitive id="bmc" class="stonith" type="fence_ipmilan"/>'
+        device = '<primitive id="pdu" class="stonith" type="fence_apc"/>'
         automatic.write_text(automatic.read_text().replace("</resources>", f"{device}</resources>"))
     run(automatic, "configure property stonith-timeout=300s")
     assert ("longer than the recommended 64s" in run(automatic, "cluster health sbd").err) != is_shared

@@ -37,8 +37,8 @@ primitive web apache
 primitive mail Dummy
 primitive db ocf:pacemaker:Stateful op monitor interval=10s role=Promoted op monitor interval=11s role=Unpromoted
 clone cl-db db meta promotable=true
-primitive ipmi-1 stonith:fence_ipmilan ip=192.0.2.101 username=a
-primitive ipmi-2 stonith:fence_ipmilan ip=192.0.2.102 username=a
+primitive ipmi-1 stonith:fence_ipmilan pcmk_host_list=n1 ip=192.0.2.101 username=a
+primitive ipmi-2 stonith:fence_ipmilan pcmk_host_list=n2 ip=192.0.2.102 username=a
 primitive pdu-a stonith:fence_apc ip=192.0.2.103 username=a
 primitive pdu-b stonith:fence_apc ip=192.0.2.104 username=a
 """

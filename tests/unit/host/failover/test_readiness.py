@@ -179,3 +179,9 @@ def test_fence_targets_are_verified_by_address_and_history(address, resets, code
     history = [FencingView(f"n{n}", "reboot", done, "", "", "", f"f{n}", "", NOW) for n in resets]
     fencing = FencingReadiness(document_of(PAIR), {"n1": NodeFacts(bmc_address=address)}, None)
     assert [each.code.removeprefix("fence-targets.") for each in fencing.findings(history, lambda ip: [ip])] == codes
+
+
+def test_swapped_bmc_addresses_are_corrected_in_one_edit():
+    fencing = FencingReadiness(document_of(PAIR), {"n1": NodeFacts(bmc_address="192.0.2.2")}, None)
+    wrong = [each for each in fencing.findings([], lambda ip: [ip]) if each.code == "fence-targets.wrong-node"]
+    assert [each.remedy.command for each in wrong] == ["crm configure edit f2 f1"]
