@@ -95,8 +95,6 @@ class Race(msgspec.Struct, frozen=True):
     """None if the target runs release 1.2, or if the two nodes have not met since either one started."""
     is_first: bool
     """Whether this node holds the lease or, without a lease, is certainly the one that should survive."""
-    gap_ms: int
-    """How long a command of this node may take effect."""
     absent_ms: int = 0
     """The time since the target was declared lost."""
     yield_ms: int = 0

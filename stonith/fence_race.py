@@ -68,7 +68,7 @@ def turn_needs(
 ) -> TurnNeeds:
     """Return the time that a node needs to fence `target` with the slowest of its fencing levels.
 
-    `scheduling_ms` is the extra time that a large configuration takes to schedule.
+    `scheduling_ms` is the extra time that a large configuration or `transition-delay` adds before the request.
     """
     needs = [TurnNeeds(0, 0, _DECISION_MS, STALL_MS)]
     listening_ms = 0

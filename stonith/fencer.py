@@ -13,6 +13,7 @@ from typing import assert_never
 
 from msgspec.structs import replace
 
+from heartbeat.lease_terms import STALL_MS
 from ipc.log.record import Level as NoteLevel
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds, WallSeconds
@@ -132,7 +133,7 @@ class Fencer:
         self._answered: dict[RemoteWaiter, ForwardResult] = {}
         """The replies to other members' requests, oldest first."""
         self._racing_until = 0
-        """The time until which an unconfirmed command of a fence race may take effect."""
+        """The time until which an unconfirmed command to a lost node may take effect."""
         self._wall_ahead_ms = 0
         self._now = Milliseconds(0)
 
@@ -226,8 +227,8 @@ class Fencer:
         return DeviceSpeed(self._device_registry.metadata(device), self._power.answers.status_ms(device))
 
     def is_racing(self, now: Milliseconds) -> bool:
-        """Return whether a job may still use a lease, or a command of a fence race may still take effect."""
-        return now < self._racing_until or any(job.race is not None for job in self._jobs.values())
+        """Return whether a lost node is being fenced, or an unconfirmed command to it may still take effect."""
+        return now < self._racing_until or any(job.takes_turn and not job.is_answered for job in self._jobs.values())
 
     # Configuration, membership and peers
 
@@ -487,18 +488,31 @@ class Fencer:
         job.withdrawn = reason
         attempt = job.attempt
         is_under_way = job.begun and job.stage in (JobStage.ACTING, JobStage.FOLLOWING, JobStage.FORWARDED)
-        if attempt is not None and attempt.has_acted and job.stage is JobStage.DELAYING:
+        if attempt is not None and job.stage is JobStage.DELAYING and not self._is_reversible(attempt):
             self._stop_waiting(job)
             self._act(job, attempt)
         elif not is_under_way or (attempt is not None and attempt.way[0].only_listens and job.stage is JobStage.ACTING):
             self._cancel(job)
 
     def _cancel(self, job: FencingJob) -> None:
-        """End a withdrawn job, unless its last command may still switch the target off."""
+        """End a withdrawn job, unless its last command may still switch the target off.
+
+        The power supplies that it has already switched off are switched on again.
+        """
         if job.sent is not None and self._now < job.sent.until:
             self._follow(job, job.withdrawn)
-        else:
-            self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
+            return
+        self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
+        attempt = job.attempt
+        if attempt is not None and attempt.done and self._is_reversible(attempt):
+            restore = tuple(DeviceStep(step.device, "on", may_fail=True) for step in attempt.done)
+            job = self._jobs[job.number] = job.power_on(self._now, self.records(job.target))
+            job.attempt = FencingAttempt(restore, job.timeout_ms)
+            self._act(job, job.attempt)
+
+    def _is_reversible(self, attempt: FencingAttempt) -> bool:
+        """Return whether the completed steps, if any, have only switched off power supplies."""
+        return all(map(self._device_registry.shows_in_status, attempt.done))
 
     def _stop_waiting(self, job: FencingJob) -> None:
         self._out += [*self._runs.kill(job.number), CancelTimer(job.delay_timer)]
@@ -506,21 +520,24 @@ class Fencer:
     # Commands whose result is unknown
 
     def _window_closed(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        """Kill an agent that could otherwise send its command while the peer's window is open.
-
-        An agent whose effect would not show in `status` must finish, because its result could not be recovered.
-        """
+        """Kill an agent that could otherwise send its command while the peer's window is open."""
         step = attempt.step
-        if step is not None and step.action == "off" and self._device_registry.shows_in_status(step):
+        if step is not None and self._is_killable(step):
             self._record_command(job, attempt, step)
             self._follow(job, "this node's time to send a power command has ended")
 
+    def _is_killable(self, step: DeviceStep) -> bool:
+        """Return whether `status` would reveal the result of a killed agent. Any other agent must finish."""
+        return step.action == "off" and self._device_registry.shows_in_status(step)
+
     def _record_command(self, job: FencingJob, attempt: FencingAttempt, step: DeviceStep) -> None:
         """Record that the agent of a step ends now without having confirmed its command."""
-        power_off_ms = assumed_power_off_ms(step.device, self.speed_of(step.device), job.timeout_ms)
         timeout_ms = step.device.timeout_ms(step.part_of or step.action, job.timeout_ms)
-        until = max(self._now + power_off_ms, (attempt.started_at or self._now) + timeout_ms)
+        until = max(self._now + self._power_off_ms(job, step.device), (attempt.started_at or self._now) + timeout_ms)
         job.sent = SentCommand(attempt, step.device, Milliseconds(until))
+
+    def _power_off_ms(self, job: FencingJob, device: Device) -> int:
+        return assumed_power_off_ms(device, self.speed_of(device), job.timeout_ms)
 
     def _follow(self, job: FencingJob, reason: str) -> None:
         self._stop_waiting(job)
@@ -602,6 +619,8 @@ class Fencer:
         elif step.may_fail and attempt.pause_ms:
             self._out.append(SetTimer(job.pause_timer, Milliseconds(self._now + attempt.pause_ms)))
             attempt.pause_ms = 0
+        elif job.withdrawn and not step.may_fail and self._is_reversible(attempt):
+            self._cancel(job)
         elif step.may_fail or job.withdrawn or job.window_closes is None or self._now < job.window_closes:
             self._run_step(job, attempt)
         else:
@@ -612,8 +631,10 @@ class Fencer:
         assert step is not None
         if not job.is_answered:
             job.stage = JobStage.ACTING
-        if job.window_closes is not None and self._now < job.window_closes:
+        timeout_ms = attempt.left_ms
+        if job.window_closes is not None and self._now < job.window_closes and self._is_killable(step):
             self._out.append(SetTimer(job.window_timer, job.window_closes))
+            timeout_ms = min(timeout_ms, job.window_closes - self._now)  # This applies even if the controller fails.
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
         if (job.wait is not None or step.may_fail) and step.device.agent_delay_ms:
             parameters["delay"] = "0"  # The wait included the agent's delay.
@@ -621,7 +642,7 @@ class Fencer:
             parameters["power_wait"] = "0"
         if attempt.uses_full_timeout:
             parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
-        self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
+        self._runs.begin(job.number, "act", step.device, step.action, parameters, timeout_ms)
         self._record_executor(job, self._node, step.device.id)
 
     def _end_power_on(self, job: FencingJob, attempt: FencingAttempt) -> None:
@@ -662,9 +683,9 @@ class Fencer:
         if step is not None and not step.may_fail and self._device_registry.shows_in_status(step):
             self._record_command(job, attempt, step)
         tries = attempt.tries
-        again = attempt.failed(run.took_ms(self._now)) and (attempt.has_acted or not job.withdrawn)
+        again = attempt.failed(run.took_ms(self._now)) and not (job.withdrawn and self._is_reversible(attempt))
         text = self._log_failure(job, run, problem, tries, again=again)
-        if again and job.wait is not None and not attempt.has_acted:
+        if again and job.wait is not None and not attempt.done:
             self._act_after_delay(job, attempt)
         elif again or attempt.skip():
             self._act(job, attempt)
@@ -959,8 +980,9 @@ class Fencer:
         self._out += self._runs.kill(job.number)
         timers = (job.delay_timer, job.window_timer, job.forward_timer, job.reset_timer)
         self._out += map(CancelTimer, timers)
-        if job.race is not None and job.begun and not ok:
-            self._racing_until = self._now + job.race.gap_ms
+        if job.takes_turn and job.begun and not ok and job.attempt is not None:
+            slowest_ms = max(self._power_off_ms(job, device) for device in job.attempt.way)
+            self._racing_until = self._now + STALL_MS + slowest_ms
         job.record = replace(job.record, cancelled=needless)
         self._record_result(
             job, ok=ok, device=device, by=by, reason=f"cancelled, because {reason}" if needless else reason

@@ -22,8 +22,8 @@ class FencingAttempt:
         self.devices = tuple(dict.fromkeys(step.device.id for step in alternative))
         self.way = [step.device for step in alternative if not step.may_fail]
         """The devices that must all succeed."""
-        self.has_acted = False
-        """Whether a step has succeeded."""
+        self.done: list[DeviceStep] = []
+        """The steps that have succeeded or were skipped."""
         self.skipped: list[DeviceStep] = []
         """The optional steps that have failed."""
         self._steps = list(alternative)
@@ -67,8 +67,7 @@ class FencingAttempt:
 
     def succeeded(self) -> None:
         """Advance to the next step after the agent reported success."""
-        self.has_acted = True
-        del self._steps[0]
+        self.done.append(self._steps.pop(0))
         self._begin()
 
     def failed(self, took_ms: int) -> bool:

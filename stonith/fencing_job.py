@@ -150,7 +150,7 @@ class FencingJob:
         """Return the job that runs the remaining, optional steps of this successful job."""
         return replace(
             self, action="on", stage=JobStage.POWERING_ON, waiters=[], keys=[], for_loss=False, fenced_at=now,
-            race=None, window_closes=None,
+            race=None, wait=None, window_closes=None, withdrawn="",
             earlier_keys=frozenset((*self.keys, *(each.key for each in history))),
         )  # fmt: skip
 

@@ -86,21 +86,25 @@ class LeaseRequests:
         return voters[0] if voters[1] == self._me else voters[1]
 
     def race_against(self, target: str, now: Milliseconds) -> Race | None:
-        """Return the fence race with the lost member `target`, or None if that node cannot have quorum too."""
+        """Return the fence race with the lost member `target`, or None if that node cannot fence this one."""
         membership = self._membership
-        if membership.quorum.basis not in ("two_node", "alone") or membership.quorum.undisputed:
+        if membership.quorum.expected != 2 or membership.quorum.basis == "majority":
             return None
+        lease = membership.lease
         lost_at = membership.absent_since(target, now)
-        gap_ms = self._needs(target).gap_ms
-        if membership.lease is not None:
-            return Race(membership.lease, membership.lease.is_held, gap_ms, now - lost_at)
+        peer = self._needs(self._me)
+        command_ms = peer.window_ms + peer.gap_ms
+        if membership.quorum.undisputed and self._cib.options().no_quorum_policy != "ignore":
+            # Until the peer has renewed the lease, a command from an earlier partition may still take effect.
+            return None if lease is None or lease.is_renewed else Race(None, False, now - lost_at, command_ms)
+        if lease is not None:
+            return Race(lease, lease.is_held, now - lost_at)
         deadtime_ms = membership.settings.deadtime_ms
         # The peer may not know of recent operations, and its turn began earlier if this node was paused.
         is_known = not membership.last_seen(target) or self._holder_since + deadtime_ms + _REPLICATION_MS <= lost_at
         is_first = self._holder == self._me and is_known and not membership.has_dropped_out
-        peer = self._needs(self._me)
-        turn_ms = _TURNS_OF_1_2_MS + deadtime_ms // 2 + peer.longest_delay_ms + peer.window_ms + peer.gap_ms
-        return Race(None, is_first, gap_ms, now - lost_at, turn_ms)
+        turn_ms = _TURNS_OF_1_2_MS + deadtime_ms // 2 + peer.longest_delay_ms
+        return Race(None, is_first, now - lost_at, turn_ms + command_ms)
 
     def _needs(self, target: str) -> TurnNeeds:
         document = self._cib.document
@@ -116,7 +120,7 @@ class LeaseRequests:
             timeout_ms=options.stonith_timeout_ms,
             priority_delay_ms=options.priority_fencing_delay_ms,
             rejoin_ms=self._membership.rejoin_ms,
-            scheduling_ms=1000 * (self._resource_count // _RESOURCES_PER_SECOND),
+            scheduling_ms=options.transition_delay_ms + 1000 * (self._resource_count // _RESOURCES_PER_SECOND),
         )
 
     def _choose_holder(self, peer: str, now: Milliseconds) -> None:

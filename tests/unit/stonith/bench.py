@@ -30,13 +30,12 @@ METADATA = (
 )
 NO_REBOOT = METADATA.replace('<action name="reboot"/>', "")
 FIRST_CLOSES, SECOND_OPENS, SECOND_CLOSES, FIRST_SLOT = 5000, 30_000, 45_000, 160_000
-GAP_MS = SECOND_OPENS - FIRST_CLOSES
 
 
 def race(*, held: bool) -> Race:
     """Return a race whose last contact was at the time 0."""
     terms = LeaseTerms("n1" if held else "n2", FIRST_CLOSES, SECOND_OPENS, SECOND_CLOSES, 70_000, 80_000, 20_000)
-    return Race(Lease("n1", (terms,), Milliseconds(0), Milliseconds(0), is_leader=True), held, GAP_MS)
+    return Race(Lease("n1", (terms,), Milliseconds(0), Milliseconds(0), is_leader=True), held)
 
 
 class Largest:

@@ -11,7 +11,6 @@ from stonith.fence_race import DeviceSpeed, lease_holder, turn_needs
 from tests.unit.stonith.bench import (
     FIRST_CLOSES,
     FIRST_SLOT,
-    GAP_MS,
     METADATA,
     SECOND_OPENS,
     WALL,
@@ -128,6 +127,7 @@ def test_an_agent_is_killed_when_the_window_closes_and_its_command_is_followed()
     bench = racing(HOLDER, action="reboot")
     acts_at(bench)
     run = bench.run().run
+    assert bench.now + bench.run().timeout_ms == FIRST_CLOSES
     bench.wait("window")
     assert (bench.now, KillAgent(run) in bench.out, bench.run().action) == (FIRST_CLOSES, True, "status")
     bench.answer(0)
@@ -163,9 +163,29 @@ def test_the_second_outlet_needs_a_window_too():
     assert (acts_at(bench), bench.run().device) == (FIRST_SLOT, "b")
 
 
+def test_the_first_outlet_is_switched_on_again_if_the_node_returns_before_the_next_window():
+    bench = racing(HOLDER, static("a"), static("b"), levels=TWO_OUTLETS)
+    acts_at(bench)
+    bench.now = FIRST_CLOSES
+    bench.answer(0)
+    bench.give(BACK)
+    assert (bench.run().device, bench.run().action, [each.ok for each in bench.done()]) == ("a", "on", [False])
+
+
+def test_a_power_on_that_keeps_failing_needs_no_window():
+    bench = racing(HOLDER, action="reboot")
+    acts_at(bench)
+    bench.answer(0)
+    for _ in range(2):
+        bench.answer(1)
+        bench.answer(1)
+        bench.wait()
+    assert bench.run().action == "on"
+
+
 def test_a_reboot_in_one_call_begins_with_an_off_that_can_be_killed():
     pdu = static("pdu", pcmk_reboot_timeout="900")
-    bench = racing(HOLDER, pdu, metadata=with_defaults(power_wait=0), action="reboot")
+    bench = racing(Race(None, is_first=True), pdu, metadata=with_defaults(power_wait=0), action="reboot")
     acts_at(bench)
     assert bench.run().timeout_ms == 900_000
     bench.answer(0)
@@ -183,8 +203,8 @@ def test_the_lease_stays_in_use_until_a_command_can_no_longer_take_effect():
     bench.wait()
     bench.answer(1)
     assert [each.ok for each in bench.done()] == [False]
-    assert bench.fencer.is_racing(bench.now + GAP_MS - 1)
-    assert not bench.fencer.is_racing(bench.now + GAP_MS)
+    assert bench.fencer.is_racing(bench.now + 28_499)
+    assert not bench.fencer.is_racing(bench.now + 28_500)
 
 
 def test_a_race_without_a_command_releases_the_lease_at_once():
@@ -222,7 +242,7 @@ def test_a_level_that_only_listens_needs_no_window():
 
 
 def test_without_a_lease_only_a_certain_winner_fences_at_once():
-    first = Race(None, is_first=True, gap_ms=GAP_MS, yield_ms=50_000)
+    first = Race(None, is_first=True, yield_ms=50_000)
     second = replace(first, is_first=False)
     assert acts_at(racing(first)) == 1500
     assert acts_at(racing(second)) == 51_500

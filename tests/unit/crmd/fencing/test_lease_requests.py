@@ -3,6 +3,7 @@
 import random
 
 import pytest
+from msgspec.structs import replace
 
 from cib.document import Document
 from crmd.member.lease_requests import LeaseRequests
@@ -12,6 +13,7 @@ from crmd.recorded.fencer_adapter import devices_of
 from heartbeat.messages import ClusterSettings, Member, Quorum, View, ViewInstalled
 from stonith.fencer import Fencer
 from tests.unit.crmd.fencing.test_fencer_integration import Replica
+from tests.unit.stonith.bench import race
 
 TOGETHER = ViewInstalled(
     View(1, "n1", (Member("n1", 1), Member("n2", 1))), Quorum(True, "majority", 2, 2, True), (), (), 0
@@ -59,8 +61,8 @@ class Node:
         self.requests = LeaseRequests("n1", view, self.membership, fencer)
         self.requests.review(0, is_idle=True)
 
-    def race_at(self, now):
-        self.membership.installed(ALONE, now, fencing=True)
+    def race_at(self, now, **changes):
+        self.membership.installed(replace(ALONE, **changes), now, fencing=True)
         return self.requests.race_against("n2", now)
 
 
@@ -105,3 +107,17 @@ def test_without_a_lease_a_paused_node_is_not_first():
     node = Node(cib({"web": "start"}, {}))
     node.membership.lost(50_000)
     assert not node.race_at(60_000).is_first
+
+
+def test_a_vote_replaces_the_lease_unless_the_peer_may_still_be_fencing():
+    chosen = replace(ALONE.quorum, undisputed=True)
+    lease = race(held=False).lease
+    ignoring = cib({}, {}, options='<nvpair id="q" name="no-quorum-policy" value="ignore"/>')
+    assert Node(cib({}, {})).race_at(0, quorum=chosen, lease=replace(lease, is_renewed=True)) is None
+    assert Node(cib({}, {})).race_at(0, quorum=chosen, lease=replace(lease, is_renewed=False)).yield_ms > 28_500
+    assert Node(ignoring).race_at(0, quorum=chosen, lease=lease).lease == lease
+
+
+def test_a_node_that_fences_without_quorum_needs_the_lease():
+    lease = race(held=False).lease
+    assert Node(cib({}, {})).race_at(0, quorum=Quorum(False, "none", 1, 2, False), lease=lease).lease == lease
