@@ -8,7 +8,7 @@ import pytest
 
 from host.health.service_files import collection, examination, listing, packages, path_rules
 from host.health.service_files.copying import copy_files, plan_copy
-from host.health.service_files.differences import compare, file_with_fixed_address, summarised
+from host.health.service_files.differences import Difference, compare, file_with_fixed_address, summarised
 from host.health.service_files.examination import Examiner
 from host.health.service_files.items import Examined, Item, Question, State
 from host.health.service_files.listing import FileList
@@ -184,10 +184,28 @@ def test_a_node_without_the_package_gets_no_files():
     assert (plan.changes, [each.text for each in plan.remaining]) == ([], ["the package nginx is not installed"])
 
 
-def test_a_copy_keeps_a_backup_and_changes_nothing_if_the_source_is_unreadable(app, tmp_path, monkeypatch):
+@pytest.fixture
+def local_destination(tmp_path, monkeypatch):
+    """Let a copy to localhost keep its backups in the temporary directory, and leave systemd alone."""
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path / "state"))
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     (tmp_path / "systemctl").symlink_to("/bin/true")
+
+
+@pytest.mark.usefixtures("local_destination")
+def test_a_copy_backs_up_the_files_that_it_deletes(app):
+    extra = app / "local.conf"
+    extra.write_text("only here")
+    found = [Difference(Item("content", str(app)), str(extra), "extra", "", can_copy=True)]
+    backup_path = copy_files("app", "localhost", "localhost", found)
+    assert backup_path
+    with tarfile.open(backup_path) as backup:
+        assert [(f"/{each.name}", backup.extractfile(each).read()) for each in backup] == [(str(extra), b"only here")]
+    assert not extra.exists()
+
+
+@pytest.mark.usefixtures("local_destination")
+def test_a_copy_keeps_a_backup_and_changes_nothing_if_the_source_is_unreadable(app, tmp_path):
     odd = app / "-a $(b) *\nc"
     odd.write_text("new")
     found = list(changes(Item("content", str(app)), lambda: odd.write_text("old")).values())
