@@ -29,6 +29,8 @@ from crmd.dc.join import JOIN_TIMER
 from crmd.dc.outbox import Happened
 from crmd.dc_term import DcTerm, EarlierTerms
 from crmd.events import (
+    CibPatched,
+    CibReplaced,
     ClientAsked,
     ControllerSettings,
     Effect,
@@ -516,6 +518,12 @@ class Controller:
                 WriteEnded() | OthersChanged() | ConfigurationHere() | ReplicaInStep() | CibAdopted() | NodesCommitted()
             ):
                 self._on_replica_effect(effect)
+            case CibPatched(patch):
+                member.follower.attribute_changes.on_cib_patched(patch, member.follower.term)
+                self._effects.append(effect)
+            case CibReplaced():
+                member.follower.attribute_changes.on_cib_replaced(member.follower.term)
+                self._effects.append(effect)
             case SetTimer() | CancelTimer():
                 self._timers.record(effect)
                 self._effects.append(effect)

@@ -15,7 +15,7 @@ from cib.configuration import uses_dlm
 from cib.replica_messages import Outcome
 from cib.replication.write_batch import is_status_only
 from cib.requests import Request
-from cib.typed_views.change_events import AttributeChanged, classify
+from cib.typed_views.change_events import classify
 from crmd.dc.abort_reasons import abort_for
 from crmd.dc.action_execution import PATIENCE_TIMER, Execution
 from crmd.dc.attribute_dampening import DAMPEN_TIMER
@@ -149,10 +149,10 @@ class DcTerm:
         )
         number = self._before.last_transition
         execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join)
-        private = self._member.follower.private
+        follower = self._member.follower
         return Coordinator(
-            outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._member.started,
-            self._before.last_request,
+            outbox, term, me, settings, cib, execution, join, resets, follower.private, follower.attribute_changes,
+            cluster, self._member.started, self._before.last_request,
         )  # fmt: skip
 
     # Start and end of the term
@@ -361,11 +361,7 @@ class DcTerm:
         """Abort the transition if an external CIB change affects scheduling."""
         self.coordinator.clients.dampening.check_delays(now)
         self.coordinator.execution.claims.others_changed(change.patch)
-        changes = classify(change.patch, self._cib.document)
-        for each in changes:
-            if isinstance(each, AttributeChanged):
-                self.coordinator.join.add_late_attribute(each.node, each.name, each.value)
-        if abort := abort_for(changes):
+        if abort := abort_for(classify(change.patch, self._cib.document)):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def on_fencing_result(self, over: FencingOver, now: Milliseconds) -> None:

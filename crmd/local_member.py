@@ -27,6 +27,7 @@ from crmd.events import (
     ToHeartbeat,
 )
 from crmd.local_cib_replica import CibEffect, LocalReplica, dc_role, member_role
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.member.dc_follower import OFFER_TIMER, Follower, LetGo
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
@@ -172,6 +173,7 @@ class LocalMember:
             node,
             self.connections,
             cib,
+            AttributeChanges(me, cib, membership),
             settings.beat_ms,
             self._unresponsive_ms,
         )
@@ -452,8 +454,8 @@ class LocalMember:
                 if term == self.follower.term:
                     document = self.cib.document.to_compact_bytes()
                     self._outbox.send(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
-            case JoinAck(term, private):
-                if self.follower.acknowledged(term, private):
+            case JoinAck(term):
+                if self.follower.acknowledged(message):
                     self.local_fencer.wants_history((sender,), now)
                     self.local_replica.role(member_role(term, self.cib.voters, self.membership.quorum), now)
             case StartStateSettled():

@@ -104,11 +104,40 @@ class PrivateSet(msgspec.Struct, frozen=True):
     """The member and number of recent increment requests, so that none is applied twice."""
 
 
+class AttributeVersion(msgspec.Struct, frozen=True, order=True, array_like=True):
+    """Orders the changes of one node attribute. A change has a higher version than each change that it has replaced."""
+
+    overrides: int = 0
+    """The number of changes in the node's absence. They win over changes that the node made at the same time."""
+    view: int = 0
+    round: int = 0
+    position: tuple[int, int, int] = (0, 0, 0)
+    """The CIB version or, for a private attribute, a counter."""
+
+
+class AttributeChange(msgspec.Struct, frozen=True, array_like=True):
+    """The latest change of a transient or private node attribute."""
+
+    node: str
+    name: str
+    value: str | None
+    """None if the attribute was deleted."""
+    is_private: bool
+    life: int
+    """The node's generation at the time, or 0 if it was unknown. For a remote node, the time of its join."""
+    version: AttributeVersion
+    was_missed: bool = False
+    """Whether the node has been absent ever since the change."""
+    is_unwritten: bool = False
+    """Whether the DC's CIB lacked the change when the DC acknowledged the joins."""
+
+
 class PrivateChanged(msgspec.Struct, frozen=True, tag=True):
     """A message in which the DC distributes updated private node attributes."""
 
     term: Term
     sets: tuple[PrivateSet, ...]
+    attribute_changes: tuple[AttributeChange, ...] = ()
 
 
 class Dampened(msgspec.Struct, frozen=True, tag=True):
@@ -189,6 +218,10 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     action_limit: int | None = None
     """The node's PCMK_node_action_limit."""
     commit_mark: CommitMark | None = None
+    attribute_changes: tuple[AttributeChange, ...] | None = None
+    """The attribute changes that the controller has seen. Empty without `table`, and None from release 1.2."""
+    first_generation: int = 0
+    """The node's generation at this controller's first join, or 0 from release 1.2."""
 
 
 class StartStateSettled(msgspec.Struct, frozen=True, tag=True):
@@ -226,6 +259,8 @@ class JoinAck(msgspec.Struct, frozen=True, tag=True):
     remote_nodes: bool = False
     start_states: bool = False
     keeps_attributes: bool = False
+    attribute_changes: tuple[AttributeChange, ...] = ()
+    """The merged attribute changes, which replace those that the member has seen. Release 1.2 sends none."""
 
 
 class JoinConfirm(msgspec.Struct, frozen=True, tag=True):

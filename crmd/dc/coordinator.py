@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from cib.values.version import CibVersion
 from crmd.dc.abort_reasons import Due
 from crmd.dc.action_execution import Execution
+from crmd.dc.attribute_merge import merge_attribute_changes
 from crmd.dc.client_requests import DcClients
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join, JoinMember, JoinPhase
@@ -46,6 +47,7 @@ from crmd.dc.private_attribute_updates import PrivateChanges
 from crmd.dc.remote.nodes import RemoteNodes
 from crmd.dc.withheld_action_retry import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
     ABILITIES,
@@ -108,6 +110,7 @@ class Coordinator:
         join: Join,
         resets: ClusterFencingStatus,
         private: PrivateAttributes,
+        attribute_changes: AttributeChanges,
         cluster: ClusterSettings,
         started: Milliseconds,
         last_request: int = 0,
@@ -121,8 +124,10 @@ class Coordinator:
         self.join = join
         self.execution = execution
         self.clients = DcClients(outbox, term, cib, join, execution)
-        self.private = PrivateChanges(outbox, term, cib, join, private)
-        self.register = NodeRegister(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
+        self.private = PrivateChanges(outbox, term, cib, join, private, attribute_changes)
+        self.register = NodeRegister(
+            outbox, term, cib, join, execution, resets, attribute_changes, settings.join_bound_ms
+        )
         self.remotes = RemoteNodes(outbox, me.name, cib, join, execution, resets, cluster, started)
         self._withheld = WithheldActions(outbox)
         self._held_resources: set[Busy] = set()
@@ -138,6 +143,7 @@ class Coordinator:
         self._me = me
         self._settings = settings
         self._cib = cib
+        self._attribute_changes = attribute_changes
         self._agreed = False
         self._fetching = ""
         self._fetch_attempt = 1
@@ -491,10 +497,19 @@ class Coordinator:
 
         The order matters, because a replica must know its DC before it receives the DC's messages.
         """
+        merge_attribute_changes(self._attribute_changes, self.join, self._cib)
         private = self.private.gather()
+        changes = self._attribute_changes.latest
         for name in self.join.acked(now):
             if name != self._me.name:
-                ack = JoinAck(self.term, private, remote_nodes=True, start_states=True, keeps_attributes=True)
+                ack = JoinAck(
+                    self.term,
+                    private,
+                    remote_nodes=True,
+                    start_states=True,
+                    keeps_attributes=True,
+                    attribute_changes=changes,
+                )
                 self._outbox.send(name, ack)
         self.join.expired(now)
         self.take_role()

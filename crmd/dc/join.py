@@ -188,14 +188,6 @@ class Join:
         self.require_full_state(name)
         return True
 
-    def add_late_attribute(self, node: str, name: str, value: str | None) -> None:
-        """Apply a client's attribute update to an unrecorded join request, which would otherwise revert it."""
-        entry = self._members.get(node)
-        if entry is None or entry.recorded or entry.request is None or entry.request.attributes is None:
-            return
-        kept = tuple(pair for pair in entry.request.attributes if pair[0] != name)
-        entry.request = replace(entry.request, attributes=kept if value is None else (*kept, (name, value)))
-
     def acked(self, now: Milliseconds) -> list[str]:
         """Acknowledge all received join requests and return the members' names. The local node is confirmed at once."""
         names = []

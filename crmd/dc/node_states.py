@@ -20,6 +20,7 @@ from crmd.dc.node_admission import Admission
 from crmd.dc.node_quarantine import lost_idle_nodes, runs_nothing, waits_for_quorum
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
 from crmd.dc.remote import bundle_node_mapping
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.peer_messages import NO_FENCING, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks, surviving_attributes
 from crmd.recorded.cib_view import CibView, NodeRow
@@ -27,7 +28,6 @@ from crmd.recorded.operation_history import may_run
 from heartbeat.messages import Member, Quorum
 from ipc.status_notices import Notices, state_topic
 from ipc.time_units import Milliseconds
-from lrmd.messages import ResourceTable
 from pengine.graph import Busy
 
 
@@ -45,6 +45,7 @@ class NodeRegister:
         join: Join,
         execution: Execution,
         resets: ClusterFencingStatus,
+        attribute_changes: AttributeChanges,
         answer_bound_ms: int,
     ) -> None:
         self._outbox = outbox
@@ -53,6 +54,7 @@ class NodeRegister:
         self._join = join
         self._execution = execution
         self._resets = resets
+        self._attribute_changes = attribute_changes
         self._gate = Admission(outbox, term, resets, answer_bound_ms)
         self._first_record = True
         self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
@@ -292,6 +294,7 @@ class NodeRegister:
                 names.append(name)
             elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
                 requests += self._without_controller(entry.member, rows.get(name))
+        requests += self._changes_by_other_partitions(set(names))
         self._first_record = False
         present = {entry.member.name for entry in self._join.members}
         for name, row in rows.items():
@@ -318,7 +321,8 @@ class NodeRegister:
         if self._is_new_incarnation(member, row):
             # Clear the old incarnation's attributes now. Once the node is recorded as a member, they would look
             # current.
-            return [*self._cib.controller_gone(name, let_go=False), *self._reset_attributes(name, None)]
+            surviving = surviving_attributes.after_restart(self._cib, name, None)
+            return [*self._cib.controller_gone(name, let_go=False), *self._cib.replace_transient(name, surviving)]
         return self._cib.controller_gone(name, let_go=self._leaves(row) and SHUTDOWN in self._cib.transient(name))
 
     def _was_fenced(self, member: Member) -> bool:
@@ -349,17 +353,35 @@ class NodeRegister:
             requests += self._cib.replace_history(name, request.table)
             requests += shutdown_locks.kept(self._cib, name)
         if request.table is not None and request.attributes is not None:
-            requests += self._cib.replace_transient(name, _without_shutdown(request.attributes))
+            requests += self._cib.update_transient(name, self._merged(name, dict(request.attributes)))
         elif request.table is not None and self._is_new_incarnation(entry.member, row):
-            requests += self._reset_attributes(name, request.table)
-        elif SHUTDOWN in self._cib.transient(name):
-            requests += self._cib.delete_transient(name, (SHUTDOWN,))
+            surviving = surviving_attributes.after_restart(self._cib, name, request.table)
+            requests += self._cib.replace_transient(name, self._merged(name, surviving))
+        else:
+            requests += self._cib.update_transient(name, self._merged(name, self._cib.transient(name)))
         if request.stopping:
             requests += self._cib.request_shutdown(name)
         return requests
 
-    def _reset_attributes(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
-        return self._cib.replace_transient(name, surviving_attributes.after_restart(self._cib, name, table))
+    def _merged(self, name: str, attributes: dict[str, str]) -> dict[str, str]:
+        """Return a joining member's attributes with the changes that any member has seen, and without `shutdown`.
+
+        That attribute can be left over from before a restart, if the member's previous join was interrupted. It would
+        shut the member down again as soon as it joined. A real shutdown request has its own field in the join request.
+        """
+        merged = self._attribute_changes.applied_to(name, attributes, is_private=False)
+        merged.pop(SHUTDOWN, None)
+        return merged
+
+    def _changes_by_other_partitions(self, joining: set[str]) -> list[CibRequest]:
+        """Return the requests that apply the reported attribute changes to remote nodes and to recorded members."""
+        changes = self._attribute_changes
+        requests = []
+        for name in changes.nodes:
+            if name not in joining and (self._join.joined(name) or self._cib.is_remote(name)):
+                merged = changes.applied_to(name, self._cib.transient(name), is_private=False)
+                requests += self._cib.update_transient(name, merged)
+        return requests
 
     def _is_new_incarnation(self, member: Member, row: NodeRow | None) -> bool:
         """Return whether a node has restarted since its transient attributes were written.
@@ -379,12 +401,3 @@ class NodeRegister:
         if row.in_ccm or row.online or (clean and row.expected_member):
             return self._cib.member_gone(name, clean=clean)
         return []
-
-
-def _without_shutdown(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    """Return the attributes that a joining member reported, without the `shutdown` attribute.
-
-    That attribute can be left over from before a restart, if the member's previous join was interrupted. It would shut
-    the member down again as soon as it joined. A real shutdown request has its own field in the join request.
-    """
-    return {name: value for name, value in attributes if name != SHUTDOWN}

@@ -12,10 +12,11 @@ from collections import deque
 from cib.editing.merge import incremented
 from crmd.dc.join import Join, JoinPhase
 from crmd.dc.outbox import DcOutbox
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.member.private_attributes import PrivateAttributes, limit_error
 from crmd.messages import Done, Failed, UpdateAttribute
 from crmd.outbox import SendToMembers
-from crmd.peer_messages import ForwardAnswer, PrivateChanged, PrivateSet, Term
+from crmd.peer_messages import AttributeChange, ForwardAnswer, PrivateChanged, PrivateSet, Term
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.remote_node_states import state_of
 from ipc import exit_codes
@@ -24,12 +25,15 @@ from ipc import exit_codes
 class PrivateChanges:
     """Applies private attribute changes in order."""
 
-    def __init__(self, outbox: DcOutbox, term: Term, cib: CibView, join: Join, kept: PrivateAttributes) -> None:
+    def __init__(
+        self, outbox: DcOutbox, term: Term, cib: CibView, join: Join, kept: PrivateAttributes, changes: AttributeChanges
+    ) -> None:
         self._outbox = outbox
         self._term = term
         self._cib = cib
         self._join = join
         self._kept = kept
+        self._changes = changes
         self._is_recorded = False
         self._waiting: deque[tuple[str, int, UpdateAttribute]] = deque()
         self._generations: dict[str, int] = {}
@@ -40,12 +44,18 @@ class PrivateChanges:
     def gather(self) -> tuple[PrivateSet, ...]:
         """Merge the private node attributes that joining members reported, keeping the newest for each node.
 
-        Return the private attributes of all nodes, to be sent in the join acknowledgement.
+        Then apply the changes that those values lack. Return the private attributes of all nodes, to be sent in the
+        join acknowledgement.
         """
         joining = (entry.request for entry in self._join.members if entry.phase is JoinPhase.REQUESTED)
         self._broadcast(
             self._kept.merge(each for request in joining if request is not None for each in request.private)
         )
+        for node in self._changes.nodes:
+            values = self._kept.values_for(node)
+            merged = self._changes.applied_to(node, values, is_private=True)
+            if merged != values and (node in self._join.reported_members() or self._cib.is_remote(node)):
+                self._broadcast((self._kept.put(node, merged, self._term),))
         return self._kept.sets
 
     def recorded(self) -> None:
@@ -62,10 +72,10 @@ class PrivateChanges:
             if is_over and not state.in_maintenance:
                 self._broadcast((self._kept.put(node, {}, self._term),))
 
-    def _broadcast(self, sets: tuple[PrivateSet, ...]) -> None:
+    def _broadcast(self, sets: tuple[PrivateSet, ...], change: AttributeChange | None = None) -> None:
         others = tuple(name for name in self._join.reported_members() if name != self._term.dc)
         if sets and others:
-            self._outbox.put(SendToMembers(others, PrivateChanged(self._term, sets)))
+            self._outbox.put(SendToMembers(others, PrivateChanged(self._term, sets, (change,) if change else ())))
 
     # changes
 
@@ -92,14 +102,17 @@ class PrivateChanges:
         values = self._kept.values_for(node)
         if value is not None:
             value = incremented("value", values.get(name, "0"), value)
-        if value == values.get(name) or self._kept.has_counted(node, (origin, number)):
+        # An absent node may return with an attribute that this partition no longer shows.
+        is_unchanged = value == values.get(name) and not self._changes.is_absent(node)
+        if is_unchanged or self._kept.has_counted(node, (origin, number)):
             return Done(0, changed=False)
         if why := limit_error(node, values, name, value):
             return Failed(0, exit_codes.DATA_ERROR, why)
         counted = ((origin, number),) if value != request.value else ()
         if value is None:
-            del values[name]
+            values.pop(name, None)
         else:
             values[name] = value
-        self._broadcast((self._kept.put(node, values, self._term, *counted),))
+        change = self._changes.record(node, name, value, self._term, is_private=True)
+        self._broadcast((self._kept.put(node, values, self._term, *counted),), change)
         return Done(0)

@@ -8,6 +8,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cib.replication.version_history import HistoryPoint
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.member.dc_acceptance import AcceptedDc, OfferVerdict
 from crmd.member.local_executor import LocalExecutor
 from crmd.member.private_attributes import PrivateAttributes
@@ -21,6 +22,7 @@ from crmd.peer_messages import (
     DcStatus,
     FencingHere,
     ForgetOrder,
+    JoinAck,
     JoinConfirm,
     JoinRequest,
     LeaveOrder,
@@ -28,7 +30,6 @@ from crmd.peer_messages import (
     Order,
     OrderDone,
     PrivateChanged,
-    PrivateSet,
     Refuse,
     Results,
     Term,
@@ -78,6 +79,7 @@ class Follower:
         node: LocalExecutor,
         connections: Connections,
         cib: CibView,
+        attribute_changes: AttributeChanges,
         beat_ms: int,
         silence_ms: Callable[[], int],
     ) -> None:
@@ -107,6 +109,7 @@ class Follower:
         self.deaf: tuple[Deaf, ...] = ()
         """The one-way connectivity failures that explain why nodes were lost."""
         self.private = PrivateAttributes()
+        self.attribute_changes = attribute_changes
         self.start_state: StartState = ""
         """The start state to report, until it is settled."""
         self.action_limit: int | None = None
@@ -241,6 +244,8 @@ class Follower:
             self.start_state,
             self.action_limit,
             self._cib.commit_mark(),
+            () if table is None else self.attribute_changes.latest,
+            self.attribute_changes.first_generation(),
         )
 
     def _is_held(self) -> bool:
@@ -254,16 +259,17 @@ class Follower:
     def _point(self) -> HistoryPoint:
         return self._cib.point()
 
-    def acknowledged(self, term: Term, private: tuple[PrivateSet, ...] | None = None) -> bool:
+    def acknowledged(self, ack: JoinAck) -> bool:
         """Handle the DC's join acknowledgement, and return whether to start replicating the CIB from that DC.
 
         The acknowledgement is ignored if the same DC has since sent a new join offer that this node has not answered
         yet. The DC will send another acknowledgement for the new join.
         """
-        if term != self.term or self._pending is not None:
+        if ack.term != self.term or self._pending is not None:
             return False
         self._acknowledged = True
-        self.private.merge(private or ())
+        self.private.merge(ack.private or ())
+        self.attribute_changes.reset(ack.attribute_changes)
         return True
 
     def private_changed(self, message: PrivateChanged) -> None:
@@ -274,6 +280,7 @@ class Follower:
         """
         if self.term in (message.term, NO_TERM):
             self.private.merge(message.sets)
+            self.attribute_changes.merge(message.attribute_changes)
 
     def in_step(self, view: int, round_: int) -> bool:
         """Handle the notification that the local CIB is in sync with a DC's CIB, and return whether this node's join is

@@ -384,6 +384,15 @@ class CibView:
             *(status.set_transient_attribute(node_id, *pair) for pair in attributes.items()),
         ]
 
+    def update_transient(self, name: str, attributes: dict[str, str]) -> list[Request]:
+        """Return the requests that give a node these transient attributes, without rewriting the unchanged ones."""
+        present = self.transient(name)
+        requests = self.delete_transient(name, (each for each in present if each not in attributes))
+        for attribute, value in attributes.items():
+            if present.get(attribute) != value:
+                requests += self.set_transient(name, attribute, value)
+        return requests
+
     def set_attribute(
         self, name: str, attribute: str, value: str | None, *, permanent: bool, set_name: str = ""
     ) -> list[Request]:

@@ -157,6 +157,9 @@ class PrivateRequests:
     def _is_private(self, request: UpdateAttribute) -> bool:
         if request.name in self._kept.values_for(request.node):
             return True
+        changes = self._member.attribute_changes
+        if changes.is_absent(request.node) and request.name in changes.applied_to(request.node, {}, is_private=True):
+            return True  # The node may return with this attribute.
         return request.private and request.name not in self._cib.transient(request.node)
 
     def _refusal(self, request: UpdateAttribute, user: str) -> Failed | None:

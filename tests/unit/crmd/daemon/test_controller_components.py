@@ -7,6 +7,7 @@ from cib.requests import Request
 from cib.typed_views.empty_cib import empty_document
 from crmd.events import ControllerSettings, ToHeartbeat
 from crmd.local_cib_replica import MarkWrite, NodeWrite
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.member.dc_acceptance import OfferVerdict
 from crmd.member.dc_follower import Follower, LetGo
 from crmd.member.local_executor import LocalExecutor
@@ -96,7 +97,10 @@ class Node:
             start_of = Operation(name, AgentName("ocf", "pacekeeper", "Dummy"), "start", 0, 1000, {})
             done = Finished(0, number, start_of, None, 0, OperationStatus.DONE, "", "", 1, 1, 1, 0)
             self.executor.active.finished(done)
-        member = Follower(self.outbox, "n2", 1, self.executor, no_connections(), view_of_cib, 1000, lambda: 4000)
+        changes = AttributeChanges("n2", view_of_cib, self.membership)
+        member = Follower(
+            self.outbox, "n2", 1, self.executor, no_connections(), view_of_cib, changes, 1000, lambda: 4000
+        )
         assert member.judge_offer("n1", Offer(TERM, 1, NO_TERM)) is OfferVerdict.ACCEPT
         member.serve_oneself(quorate=True)
         settings = ControllerSettings("n2", 1, "u")

@@ -6,11 +6,13 @@ from cib.document import Document
 from cib.replication import version_history
 from cib.values.version import CibVersion
 from crmd.dc.join import JOIN_TIMER, UNFENCED_BOUND_MS, Join, JoinPhase
+from crmd.member.attribute_changes import AttributeChanges
 from crmd.member.dc_acceptance import AcceptedDc, OfferVerdict
 from crmd.member.dc_follower import Follower
 from crmd.member.local_executor import LocalExecutor
+from crmd.member.membership import KnownMembership
 from crmd.outbox import Outbox, SendToMembers, take
-from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term
+from crmd.peer_messages import NO_TERM, JoinAck, JoinRequest, Offer, Term
 from crmd.recorded.cib_view import CibView
 from heartbeat.messages import Member
 from ipc.log.record import Note
@@ -306,17 +308,19 @@ def test_acknowledgement_requires_a_reply_to_the_latest_offer() -> None:
     """A new controller is offered twice; the first answer's acknowledgement must not end the join, because the second
     answer begins it anew at the DC, which then waits for a confirmation that nobody would send."""
     outbox = Outbox()
+    cib = CibView(Nothing())
+    changes = AttributeChanges("n2", cib, KnownMembership())
     member = Follower(
-        outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), no_connections(), CibView(Nothing()), 1000, lambda: 4000
+        outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), no_connections(), cib, changes, 1000, lambda: 4000
     )
     offer = Offer(TERM, 1, NO_TERM)
     for _ in range(2):
         member.judge_offer("n1", offer)
         member.answer_offer(False, T0)
-    assert not member.acknowledged(TERM)
+    assert not member.acknowledged(JoinAck(TERM))
 
     member.on_resource_table(ResourceTable((), (), None), False)
-    assert member.acknowledged(TERM)
+    assert member.acknowledged(JoinAck(TERM))
 
 
 class Nothing:
