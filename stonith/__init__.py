@@ -6,7 +6,7 @@
 - `stonith.device_search`: finding the devices that can fence the target
 - `stonith.topology`, `stonith.fencing_plan`: ordering the devices into alternatives
 - `stonith.fencing_delays`, `stonith.rejoin_wait`, `stonith.fence_race`: waiting for the delays, a rejoin and the lease
-- `stonith.fencing_attempt`, `stonith.agent_call_queue`: running the agents of one alternative
+- `stonith.attempt_runner`, `stonith.fencing_attempt`, `stonith.agent_call_queue`: running the agents of one alternative
 - `stonith.watchdog_fencing`: waiting for the target's watchdog as a last resort
 - `stonith.history`: sharing the result with all nodes
 

@@ -18,10 +18,10 @@ from ipc.log.record import Level as NoteLevel
 from ipc.log.record import Note
 from ipc.time_units import Milliseconds, WallSeconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
+from stonith.agent_call_queue import DeviceRun, DeviceRuns
 from stonith.agent_metadata import MetadataError
+from stonith.attempt_runner import AttemptRunner, Outcome
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Chance, Device, FenceAction, is_same_node
-from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
 from stonith.device_search import DeviceSearch, fetch_missing_metadata
 from stonith.events import (
@@ -39,7 +39,6 @@ from stonith.events import (
     HistoryWanted,
     OwnResetsKnown,
     PeerSaid,
-    PowerOffMeasured,
     PowerTested,
     QuorumLost,
     ResetOrdered,
@@ -48,11 +47,10 @@ from stonith.events import (
     TargetAnswered,
     WatchdogPromise,
 )
-from stonith.fence_race import DeviceSpeed, assumed_power_off_ms
+from stonith.fence_race import DeviceSpeed
 from stonith.fencing_attempt import FencingAttempt
-from stonith.fencing_delays import DeviceUnreachable, FencingDelays
-from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, SentCommand, Waiter
-from stonith.fencing_plan import DeviceStep, with_separate_off
+from stonith.fencing_delays import FencingDelays
+from stonith.fencing_job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.history import FencingHistory
 from stonith.messages import (
     CLUSTER,
@@ -76,12 +74,6 @@ MAX_WAITING = 256
 """The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
-POWER_ON_PERIOD_MS = 600_000
-"""How long after a fencing a failed power-on is repeated. Later, an administrator may be working on the machine."""
-_POWER_ON_PAUSE_MS = 20_000
-_POLL_MS = 500
-_ALREADY_OFF = "Already OFF"
-"""The output with which the agents' common library reports that it sent no command."""
 _RETURNED = "it has rejoined the cluster"
 _ANSWERED = "it is reachable again"
 _NO_QUORUM = "the partition that requested it has lost quorum"
@@ -114,7 +106,11 @@ class Fencer:
         self._device_registry = DeviceRegistry()
         self._runs = DeviceRuns()
         self._power = PowerWatch(node, self._device_registry, self._runs, self._history, self._out)
-        self._delays = FencingDelays(node, chance, self._device_registry, self._runs, self._power.answers, self._out)
+        delays = FencingDelays(node, chance, self._device_registry, self._runs, self._power.answers, self._out)
+        self._attempts = AttemptRunner(
+            self._device_registry, self._runs, delays, self._out,
+            lambda job, device: self._record_executor(job, node, device.id),
+        )  # fmt: skip
         self._own_resets = WatchdogFencing()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
@@ -132,8 +128,8 @@ class Fencer:
         """
         self._answered: dict[RemoteWaiter, ForwardResult] = {}
         """The replies to other members' requests, oldest first."""
-        self._racing_until = 0
-        """The time until which an unconfirmed command to a lost node may take effect."""
+        self._racing_until: dict[str, int] = {}
+        """The time until which an unconfirmed command to each lost node may take effect."""
         self._wall_ahead_ms = 0
         self._now = Milliseconds(0)
 
@@ -226,9 +222,10 @@ class Fencer:
         """Return a device's metadata and the duration of its status queries."""
         return DeviceSpeed(self._device_registry.metadata(device), self._power.answers.status_ms(device))
 
-    def is_racing(self, now: Milliseconds) -> bool:
-        """Return whether a lost node is being fenced, or an unconfirmed command to it may still take effect."""
-        return now < self._racing_until or any(job.takes_turn and not job.is_answered for job in self._jobs.values())
+    def is_racing(self, target: str, now: Milliseconds) -> bool:
+        """Return whether a node is being fenced for its loss, or an unconfirmed command may still switch it off."""
+        jobs = (job for job in self._jobs.values() if job.target == target and not job.is_answered)
+        return now < self._racing_until.get(target, 0) or any(job.takes_turn for job in jobs)
 
     # Configuration, membership and peers
 
@@ -458,17 +455,28 @@ class Fencer:
         if not job.plan or job.withdrawn:
             self._forward(job)
             return
-        alternative = job.plan.pop(0)
-        if job.race is not None:
-            alternative = with_separate_off(alternative, self._device_registry.metadata(alternative[0].device))
-        attempt = job.attempt = FencingAttempt(alternative, job.timeout_ms)
-        self._act_after_delay(job, attempt, delay_ms)
+        self._proceed(job, self._attempts.begin(job, job.plan.pop(0), delay_ms, self._now))
 
-    def _act_after_delay(self, job: FencingJob, attempt: FencingAttempt, delay_ms: int = 0) -> None:
-        if self._delays.begin(job, attempt, delay_ms, self._now):
-            self._act(job, attempt)
-        elif job.wait is not None and job.wait.contact is not None:
-            self._record_executor(job, self._node, job.wait.contact.device.id)
+    def _proceed(self, job: FencingJob, outcome: Outcome) -> None:
+        """Take the step that follows the outcome of a job's attempt."""
+        match outcome:
+            case Outcome.FENCED:
+                assert job.attempt is not None
+                self._finish(job, ok=True, device=",".join(job.attempt.devices), by=self._node, reason="")
+                self._power_on(job, job.attempt)
+            case Outcome.FAILED:
+                self._next_alternative(job)
+            case Outcome.CANCELLED:
+                self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
+                if (attempt := self._attempts.restoring_attempt(job)) is not None:
+                    self._power_on(job, attempt)
+            case Outcome.ENDED:
+                del self._jobs[job.number]
+
+    def _power_on(self, finished: FencingJob, attempt: FencingAttempt) -> None:
+        job = self._jobs[finished.number] = finished.power_on(self._now, self.records(finished.target))
+        job.attempt = attempt
+        self._proceed(job, self._attempts.act(job, self._now))
 
     # Withdrawal
 
@@ -482,95 +490,10 @@ class Fencer:
         return _REJOINED if not by_people and self._has_restarted(target, life) else ""
 
     def _withdraw(self, job: FencingJob, reason: str) -> None:
-        """End a job as soon as that leaves no device half done and no command unaccounted for."""
         if job.withdrawn or (job.begun and not job.for_loss):
             return
         job.withdrawn = reason
-        attempt = job.attempt
-        is_under_way = job.begun and job.stage in (JobStage.ACTING, JobStage.FOLLOWING, JobStage.FORWARDED)
-        if attempt is not None and job.stage is JobStage.DELAYING and not self._is_reversible(attempt):
-            self._stop_waiting(job)
-            self._act(job, attempt)
-        elif not is_under_way or (attempt is not None and attempt.way[0].only_listens and job.stage is JobStage.ACTING):
-            self._cancel(job)
-
-    def _cancel(self, job: FencingJob) -> None:
-        """End a withdrawn job, unless its last command may still switch the target off.
-
-        The power supplies that it has already switched off are switched on again.
-        """
-        if job.sent is not None and self._now < job.sent.until:
-            self._follow(job, job.withdrawn)
-            return
-        self._finish(job, ok=False, device="", by=self._node, reason=job.withdrawn, needless=True)
-        attempt = job.attempt
-        if attempt is not None and attempt.done and self._is_reversible(attempt):
-            restore = tuple(DeviceStep(step.device, "on", may_fail=True) for step in attempt.done)
-            job = self._jobs[job.number] = job.power_on(self._now, self.records(job.target))
-            job.attempt = FencingAttempt(restore, job.timeout_ms)
-            self._act(job, job.attempt)
-
-    def _is_reversible(self, attempt: FencingAttempt) -> bool:
-        """Return whether the completed steps, if any, have only switched off power supplies."""
-        return all(map(self._device_registry.shows_in_status, attempt.done))
-
-    def _stop_waiting(self, job: FencingJob) -> None:
-        self._out += [*self._runs.kill(job.number), CancelTimer(job.delay_timer)]
-
-    # Commands whose result is unknown
-
-    def _window_closed(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        """Kill an agent that could otherwise send its command while the peer's window is open."""
-        step = attempt.step
-        if step is not None and self._is_killable(step):
-            self._record_command(job, attempt, step)
-            self._follow(job, "this node's time to send a power command has ended")
-
-    def _is_killable(self, step: DeviceStep) -> bool:
-        """Return whether `status` would reveal the result of a killed agent. Any other agent must finish."""
-        return step.action == "off" and self._device_registry.shows_in_status(step)
-
-    def _record_command(self, job: FencingJob, attempt: FencingAttempt, step: DeviceStep) -> None:
-        """Record that the agent of a step ends now without having confirmed its command."""
-        timeout_ms = step.device.timeout_ms(step.part_of or step.action, job.timeout_ms)
-        until = max(self._now + self._power_off_ms(job, step.device), (attempt.started_at or self._now) + timeout_ms)
-        job.sent = SentCommand(attempt, step.device, Milliseconds(until))
-
-    def _power_off_ms(self, job: FencingJob, device: Device) -> int:
-        return assumed_power_off_ms(device, self.speed_of(device), job.timeout_ms)
-
-    def _follow(self, job: FencingJob, reason: str) -> None:
-        self._stop_waiting(job)
-        job.stage = JobStage.FOLLOWING
-        text = f"Checking whether {job.target} loses power. No further command is sent, because {reason}"
-        self._note("notice", "fence.following", text, target=job.target)
-        self._query_followed(job)
-
-    def _query_followed(self, job: FencingJob) -> None:
-        assert job.sent is not None
-        device = job.sent.device
-        parameters = self._device_registry.parameters(device, "status", job.target)
-        timeout_ms = device.timeout_ms("status", DEFAULT_QUERY_TIMEOUT_MS)
-        self._runs.begin(job.number, "follow", device, "status", parameters, timeout_ms)
-
-    def _followed(self, job: FencingJob, *, is_off: bool) -> None:
-        """Complete the fencing if the command took effect, because the target would otherwise stay off."""
-        sent = job.sent
-        assert sent is not None
-        if is_off:
-            if job.withdrawn:
-                job.withdrawn = ""
-                job.for_loss = False
-                job.window_closes = None
-            job.attempt = sent.attempt
-            sent.attempt.tries += 1
-            self._run_step(job, sent.attempt)
-        elif self._now < sent.until:
-            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POLL_MS)))
-        else:
-            job.sent = None
-            job.record_failure(f"{sent.device.id} did not report that {job.target} is off", TIMED_OUT)
-            self._next_alternative(job)
+        self._proceed(job, self._attempts.withdraw(job, self._now))
 
     # Acting
 
@@ -607,55 +530,6 @@ class Fencer:
         job.begun = True
         job.life = max(job.life, self._generations.get(job.target, 0))
 
-    def _act(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        """Run the next step. A user's request waits for the optional power-on, but a failover does not."""
-        step = attempt.step
-        if not job.is_answered and (step is None or (step.may_fail and not job.by_people)):
-            # All mandatory steps have succeeded; see `FencingAttempt`.
-            self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
-            job = self._jobs[job.number] = job.power_on(self._now, self.records(job.target))
-        if step is None:
-            self._end_power_on(job, attempt)
-        elif step.may_fail and attempt.pause_ms:
-            self._out.append(SetTimer(job.pause_timer, Milliseconds(self._now + attempt.pause_ms)))
-            attempt.pause_ms = 0
-        elif job.withdrawn and not step.may_fail and self._is_reversible(attempt):
-            self._cancel(job)
-        elif step.may_fail or job.withdrawn or job.window_closes is None or self._now < job.window_closes:
-            self._run_step(job, attempt)
-        else:
-            self._act_after_delay(job, attempt)
-
-    def _run_step(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        step = attempt.step
-        assert step is not None
-        if not job.is_answered:
-            job.stage = JobStage.ACTING
-        timeout_ms = attempt.left_ms
-        if job.window_closes is not None and self._now < job.window_closes and self._is_killable(step):
-            self._out.append(SetTimer(job.window_timer, job.window_closes))
-            timeout_ms = min(timeout_ms, job.window_closes - self._now)  # This applies even if the controller fails.
-        parameters = self._device_registry.parameters(step.device, step.action, job.target)
-        if (job.wait is not None or step.may_fail) and step.device.agent_delay_ms:
-            parameters["delay"] = "0"  # The wait included the agent's delay.
-        if self._device_registry.deferred_power_wait_ms(step):
-            parameters["power_wait"] = "0"
-        if attempt.uses_full_timeout:
-            parameters |= self._device_registry.timeout_parameters(step.device, attempt.left_ms)
-        self._runs.begin(job.number, "act", step.device, step.action, parameters, timeout_ms)
-        self._record_executor(job, self._node, step.device.id)
-
-    def _end_power_on(self, job: FencingJob, attempt: FencingAttempt) -> None:
-        """End an answered job, or repeat its failed power-on later, because the device's outage may be brief."""
-        assert job.fenced_at is not None
-        repeatable = tuple(step for step in attempt.skipped if step.action == "on")
-        if repeatable and self._now < job.fenced_at + POWER_ON_PERIOD_MS:
-            job.stage = JobStage.POWER_ON_PAUSE
-            job.attempt = FencingAttempt(repeatable, job.timeout_ms)
-            self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + _POWER_ON_PAUSE_MS)))
-        else:
-            del self._jobs[job.number]
-
     def _drop_outdated_power_ons(self) -> None:
         """Stop repeating a power-on that another request, a configuration change or the node's return supersedes."""
         for job in [job for job in self._jobs.values() if job.stage is JobStage.POWER_ON_PAUSE]:
@@ -665,45 +539,6 @@ class Fencer:
             if is_requested or is_requested_elsewhere or job.outdated or self._has_restarted(job.target, job.life):
                 del self._jobs[job.number]
                 self._out.append(CancelTimer(job.delay_timer))
-
-    def _step_succeeded(self, job: FencingJob, attempt: FencingAttempt, output: str) -> None:
-        step = attempt.step
-        assert step is not None
-        assert attempt.started_at is not None
-        if not step.may_fail and (attempt.tries > 1 or _ALREADY_OFF not in output):
-            attempt.pause_ms = max(attempt.pause_ms, self._device_registry.deferred_power_wait_ms(step))
-            if attempt.was_on and self._device_registry.shows_in_status(step):
-                self._out.append(PowerOffMeasured(step.device, job.target, self._now - attempt.started_at))
-        job.sent = None
-        attempt.succeeded()
-        self._act(job, attempt)
-
-    def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str, cause: str) -> None:
-        step = attempt.step
-        if step is not None and not step.may_fail and self._device_registry.shows_in_status(step):
-            self._record_command(job, attempt, step)
-        tries = attempt.tries
-        again = attempt.failed(run.took_ms(self._now)) and not (job.withdrawn and self._is_reversible(attempt))
-        text = self._log_failure(job, run, problem, tries, again=again)
-        if again and job.wait is not None and not attempt.done:
-            self._act_after_delay(job, attempt)
-        elif again or attempt.skip():
-            self._act(job, attempt)
-        else:
-            job.record_failure(text, cause)
-            self._next_alternative(job)
-
-    def _log_failure(self, job: FencingJob, run: DeviceRun, problem: str, tries: int, *, again: bool) -> str:
-        """Log a failed agent call, and return its description."""
-        text = f"{run.action} by {run.device.id}: {problem}"
-        what = (
-            f"{job.target} was fenced, but did not power on" if job.is_answered else f"fencing of {job.target} failed"
-        )
-        self._note(
-            "warning", "fence.attempt_failed", f"{what}, {text}",
-            target=job.target, device=run.device.id, attempt=tries, again=again,
-        )  # fmt: skip
-        return text
 
     def _forward(self, job: FencingJob) -> None:
         """Forward a fencing job to the next cluster member that has not tried it. If all have tried, use watchdog
@@ -715,7 +550,7 @@ class Fencer:
             job.target, job.life, by_people=job.by_people, for_loss=job.for_loss
         )
         if job.withdrawn:
-            self._cancel(job)
+            self._proceed(job, self._attempts.cancel(job, self._now))
             return
         if job.outdated:
             job.restart()
@@ -882,21 +717,8 @@ class Fencer:
                 job.record_failure(problem, cause)
             self._inquire(job, job.inquiry)
             return
-        assert job.attempt is not None
-        problem = describe_end(exit_code, errors or output)
-        if job.stage is JobStage.DELAYING:
-            try:
-                if self._delays.query_ended(job, job.attempt, run, exit_code, self._now):
-                    self._act(job, job.attempt)
-            except DeviceUnreachable:
-                job.record_failure(self._log_failure(job, run, problem, job.attempt.tries, again=False), cause)
-                self._next_alternative(job)
-        elif run.purpose == "follow":
-            self._followed(job, is_off=exit_code == OFF)
-        elif exit_code == 0:
-            self._step_succeeded(job, job.attempt, output)
-        else:
-            self._step_failed(job, job.attempt, run, problem, cause)
+        result = AgentRan(run.number, exit_code, output, errors, self._wall(), cause)
+        self._proceed(job, self._attempts.run_ended(job, run, result, self._now))
 
     def _on_metadata(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
         device = run.device
@@ -920,19 +742,8 @@ class Fencer:
         job = self._jobs.get(int(number))
         if job is None:
             return
-        if kind == "delay" and job.stage is JobStage.DELAYING and job.attempt is not None:
-            if self._delays.timer_fired(job, job.attempt, self._now):
-                self._act(job, job.attempt)
-        elif kind == "delay" and job.stage is JobStage.FOLLOWING:
-            self._query_followed(job)
-        elif kind == "window" and job.stage is JobStage.ACTING and job.attempt is not None:
-            if job.window_closes is not None:
-                self._window_closed(job, job.attempt)
-        elif kind == "pause" and job.attempt is not None:
-            self._act(job, job.attempt)
-        elif kind == "delay" and job.stage is JobStage.POWER_ON_PAUSE and job.attempt is not None:
-            job.stage = JobStage.POWERING_ON
-            self._act(job, job.attempt)
+        if kind in ("delay", "window", "pause") and job.attempt is not None:
+            self._proceed(job, self._attempts.timer_fired(job, kind, self._now))
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time", TIMED_OUT)
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_member(job.target):
@@ -981,8 +792,8 @@ class Fencer:
         timers = (job.delay_timer, job.window_timer, job.forward_timer, job.reset_timer)
         self._out += map(CancelTimer, timers)
         if job.takes_turn and job.begun and not ok and job.attempt is not None:
-            slowest_ms = max(self._power_off_ms(job, device) for device in job.attempt.way)
-            self._racing_until = self._now + STALL_MS + slowest_ms
+            slowest_ms = max(self._attempts.power_off_ms(job, device) for device in job.attempt.way)
+            self._racing_until[job.target] = self._now + STALL_MS + slowest_ms
         job.record = replace(job.record, cancelled=needless)
         self._record_result(
             job, ok=ok, device=device, by=by, reason=f"cancelled, because {reason}" if needless else reason

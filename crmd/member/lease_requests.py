@@ -75,7 +75,7 @@ class LeaseRequests:
             self.request = LeaseRequest(self._holder, self._needs(peer))
         assert self.request is not None
         is_restart_recent = self._restarted_at is not None and now < self._restarted_at + self.request.needs.gap_ms
-        self.released_in = 0 if is_restart_recent or self._fencer.is_racing(now) else view.number
+        self.released_in = 0 if is_restart_recent or self._fencer.is_racing(peer, now) else view.number
         return (self.request, self.released_in) != before
 
     def _peer(self) -> str:
@@ -96,7 +96,8 @@ class LeaseRequests:
         command_ms = peer.window_ms + peer.gap_ms
         if membership.quorum.undisputed and self._cib.options().no_quorum_policy != "ignore":
             # Until the peer has renewed the lease, a command from an earlier partition may still take effect.
-            return None if lease is None or lease.is_renewed else Race(None, False, now - lost_at, command_ms)
+            is_renewed = lease.is_renewed if lease is not None else not membership.last_seen(target)
+            return None if is_renewed else Race(None, False, now - lost_at, command_ms)
         if lease is not None:
             return Race(lease, lease.is_held, now - lost_at)
         deadtime_ms = membership.settings.deadtime_ms

@@ -193,24 +193,24 @@ def test_a_reboot_in_one_call_begins_with_an_off_that_can_be_killed():
     bench.answer(1)
     bench.answer(1)
     assert not bench.runs()
-    assert not bench.fencer.is_racing(bench.now)
+    assert not bench.fencer.is_racing("n2", bench.now)
 
 
 def test_the_lease_stays_in_use_until_a_command_can_no_longer_take_effect():
     bench = racing(HOLDER, static("switch", pcmk_off_retries="1", pcmk_off_action="reboot"))
-    assert bench.fencer.is_racing(bench.now)
+    assert bench.fencer.is_racing("n2", bench.now)
     bench.answer(0)
     bench.wait()
     bench.answer(1)
     assert [each.ok for each in bench.done()] == [False]
-    assert bench.fencer.is_racing(bench.now + 28_499)
-    assert not bench.fencer.is_racing(bench.now + 28_500)
+    assert bench.fencer.is_racing("n2", bench.now + 28_499)
+    assert not bench.fencer.is_racing("n2", bench.now + 28_500)
 
 
 def test_a_race_without_a_command_releases_the_lease_at_once():
     bench = racing(OTHER)
     bench.give(BACK)
-    assert not bench.fencer.is_racing(bench.now)
+    assert not bench.fencer.is_racing("n2", bench.now)
 
 
 def test_only_the_other_node_waits_for_a_random_delay():

@@ -5,9 +5,9 @@ from msgspec.structs import replace
 
 from ipc.log.record import Note
 from ipc.timers import SetTimer, TimerFired
+from stonith.attempt_runner import POWER_ON_PERIOD_MS
 from stonith.device import Device
 from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, FencerMembers, PeerSaid
-from stonith.fencer import POWER_ON_PERIOD_MS
 from stonith.messages import FencingState, ForwardRequest, ForwardResult, ShareRecords
 from tests.unit.stonith.bench import WALL, Bench, static
 

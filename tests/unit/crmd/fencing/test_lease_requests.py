@@ -115,6 +115,7 @@ def test_a_vote_replaces_the_lease_unless_the_peer_may_still_be_fencing():
     ignoring = cib({}, {}, options='<nvpair id="q" name="no-quorum-policy" value="ignore"/>')
     assert Node(cib({}, {})).race_at(0, quorum=chosen, lease=replace(lease, is_renewed=True)) is None
     assert Node(cib({}, {})).race_at(0, quorum=chosen, lease=replace(lease, is_renewed=False)).yield_ms > 28_500
+    assert Node(cib({}, {})).race_at(0, quorum=chosen).yield_ms > 28_500
     assert Node(ignoring).race_at(0, quorum=chosen, lease=lease).lease == lease
 
 
