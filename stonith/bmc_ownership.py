@@ -88,12 +88,8 @@ class OwnershipFault(Struct, frozen=True):
         return f"{self.cause}. A BMC controls one machine, so fencing could reset the wrong node. {self.correction}"
 
 
-class _Controller(NamedTuple):
-    """The place where a fence agent sends its commands. An empty port is the protocol's default."""
-
-    address: str
-    port: str
-    bridged_target: str
+_Controller = tuple[str, str, str]
+"""The address, port and bridged IPMI target to which an agent sends its commands. The defaults are empty strings."""
 
 
 class _Use(NamedTuple):
@@ -169,14 +165,14 @@ def _conflicts(uses: Iterable[_Use]) -> Iterator[tuple[_Use, _Use]]:
 def _use(device: Device, node: str) -> _Use:
     if device.agent in _PLUGINS:
         address = device.parameters.get(_PLUGINS[device.agent][1], "")
-        return _Use(device, node, _Controller(_canonical_address(device, address), "", ""), "")
+        return _Use(device, node, (_canonical_address(device, address), "", ""), "")
     address = _value(device, node, "ip", "ipaddr")
     if is_true(_value(device, node, "port_as_ip")):
         address = _value(device, node, "plug", "port") or address
     port = _value(device, node, "ipport")
     is_ipmi = device.agent in IPMI_AGENTS
     target = _value(device, node, "target").lower() if is_ipmi else ""
-    controller = _Controller(
+    controller = (
         _canonical_address(device, address),
         "" if port in (_IPMI_PORTS if is_ipmi else _OTHER_PORTS) else port,
         "" if target in _BMC_ITSELF else target,

@@ -240,8 +240,8 @@ CLUSTER_OPTIONS = (
         "0",
         "Delays fencing of the node that runs the higher-priority resources",
         "If the cluster splits in half, the partition with the higher total resource priority then "
-        "survives. Choose a value well above any other fencing delay, such as a device's own delay or "
-        "the 5 s delay in a two-node cluster.",
+        "survives. In a two-node cluster, any value selects the survivor. In a larger cluster, choose a value "
+        "well above the devices' own delays and the time that they need to cut the power.",
     ),
     without_effect(
         Setting(

@@ -19,6 +19,7 @@ from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.load_objects import load_objects
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parse import parse_line
+from manage.status.fencing_limits import SetupAdvice, setup_advice
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill, is_wanted, value_problem
 from manage.wizards.autodetect import with_detected_values
@@ -144,6 +145,12 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
         made.problem = "this field is required" if given and question.required and not made.value else ""
         fields.append(made)
     return [FieldGroup("", fields, [])]
+
+
+def fencing_advice(copy: WorkingCopy, agent: str, metadata: AgentMetadata, *, has_arbiter: bool) -> SetupAdvice:
+    """Return the limits that fencing with this agent would have."""
+    made = devices(agent, metadata, fenceable_nodes(copy.document), DeviceArguments({}, {}))
+    return setup_advice(copy.document, made, has_arbiter=has_arbiter)
 
 
 def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:

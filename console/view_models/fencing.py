@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
-from crmd.recorded.fencer_adapter import devices_of
+from crmd.recorded.fencer_adapter import bmc_faults, devices_of
 from manage.configuration.fencing_check import fencing_device_sets
 from manage.frontend.actions.definitions import Order
 from manage.frontend.cluster_snapshot import Snapshot
@@ -16,6 +16,7 @@ from manage.frontend.view_models.action_buttons import Choice, choices
 from manage.frontend.view_models.health_findings import Trouble, problems_of
 from manage.frontend.view_models.nodes import outline_has_node_states
 from manage.frontend.view_models.resources import ResourceStates, Row, unloaded_row
+from manage.status.fencing_limits import PowerOffTime, power_off_times
 from manage.status.model import ClusterStatus, FencingView, NodeView
 from stonith.device import Device, is_same_node
 from stonith.events import DevicesChanged
@@ -24,6 +25,7 @@ from stonith.messages import CLUSTER, MANUAL, FencingState
 from stonith.topology import UnreadableLevel, levels_for
 
 HISTORY_MAX = 50
+_BARRED = "fence-device-barred"
 
 
 class Attempt(Struct, frozen=True):
@@ -82,6 +84,12 @@ class DeviceRow(Struct, frozen=True):
     resource: Row
     nodes: tuple[str, ...]
     """The configured targets. Empty if the device is queried for them."""
+    is_unsafe: bool = False
+    """Whether the device is never used, because its BMC does not belong to exactly one node."""
+    barred_for: tuple[str, ...] = ()
+    """The nodes for which the device is not used, because it reported them as off while they were running."""
+    power_off_times: tuple[PowerOffTime, ...] = ()
+    """Empty unless the cluster has two nodes and the device can be measured."""
 
 
 class Fencing(Struct, frozen=True):
@@ -132,25 +140,46 @@ def fencing(snapshot: Snapshot) -> Fencing:
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
     reaches = [_reach(node, configured) for node in status.nodes if node.kind != "guest"]
     by_node = {reach.node: tuple(dict.fromkeys(name for level in reach.levels for name in level)) for reach in reaches}
-    rows = _device_rows(snapshot, {each.id for each in known})
     test = [Order("cluster.fence-test")] if known and snapshot.reading.live is not None else []
     return Fencing(
         enabled=status.summary.fencing_enabled,
         lost=[_lost(snapshot, node, by_node.get(node.name, ())) for node in status.nodes if node.unclean],
         nodes=reaches,
-        devices=[
-            DeviceRow(rows[each.id], tuple(dict.fromkeys(static_names(each)))) for each in known if each.id in rows
-        ],
+        devices=_devices(snapshot, known),
         by_watchdog=bool(cluster_options(document).watchdog_timeout_ms),
         history=[_attempt(record) for record in status.fencing[:HISTORY_MAX]],
         choices=choices(snapshot, iter(test)),
-        findings=problems_of(snapshot, "fencing"),
+        findings=[
+            *problems_of(snapshot, "fencing"),
+            *(each for each in problems_of(snapshot, "notices") if each.code == f"notices.{_BARRED}"),
+            *problems_of(snapshot, "power-loss"),
+        ],
     )
 
 
 def outline_shows_fencing(snapshot: Snapshot) -> bool:
     """Return whether the outline of a large cluster shows that no node must be fenced."""
     return outline_has_node_states(snapshot) and not any(node.unclean for node in snapshot.brief_status.nodes)
+
+
+def _devices(snapshot: Snapshot, known: list[Device]) -> list[DeviceRow]:
+    document = snapshot.reading.document
+    rows = _device_rows(snapshot, {each.id for each in known})
+    is_part = snapshot.reading.part is not None  # ACLs may hide the parameters on which the results depend.
+    unsafe = set() if is_part else {fault.device.id for fault in bmc_faults(document)}
+    times = [] if is_part else power_off_times(document)
+    bars = [topic.subjects for topic in snapshot.brief_status.topics.values() if topic.code == _BARRED]
+    return [
+        DeviceRow(
+            rows[device.id],
+            tuple(dict.fromkeys(static_names(device))),
+            is_unsafe=device.id in unsafe,
+            barred_for=tuple(target for name, target in bars if name == device.id),
+            power_off_times=tuple(each for each in times if each.device == device.id),
+        )
+        for device in known
+        if device.id in rows
+    ]
 
 
 def _device_rows(snapshot: Snapshot, devices: set[str]) -> dict[str, Row]:

@@ -16,6 +16,7 @@ from console.drafts.draft import Draft
 from console.drafts.form_fields import FieldGroup
 from console.drafts.wizards import (
     all_wizards,
+    fencing_advice,
     fencing_parts,
     first_steps,
     place_fencing,
@@ -35,6 +36,7 @@ from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.language.parsed_objects import AgentSpec
+from manage.status.fencing_limits import SetupAdvice
 from manage.wizards.definition import Wizard
 from manage.wizards.descriptions import preparations
 from manage.wizards.postgresql_checks import Checked
@@ -145,6 +147,9 @@ class WizardPages:
             "safely. After you apply the draft, test the devices on the Fencing page.",
             lambda copy, given: fencing_parts(known, fenceable_nodes(copy.document), given),
             lambda copy, given: place_fencing(copy, agent, known, given),
+            advice=lambda copy, snapshot: fencing_advice(
+                copy, agent, known, has_arbiter=bool(snapshot.evidence.arbiter)
+            ),
         )
 
     async def _filled(
@@ -156,6 +161,7 @@ class WizardPages:
         form: Callable[[WorkingCopy, dict[str, str]], list[FieldGroup]],
         place: Callable[[WorkingCopy, dict[str, str]], None],
         before: Callable[[], list[tuple[str, str]]] = list,
+        advice: Callable[[WorkingCopy, Snapshot], SetupAdvice] | None = None,
     ) -> Response:
         """Show a wizard's form or save it to a draft. Submitted values are preserved on errors."""
         name = given.get("draft") or request.query_params.get("draft", "")
@@ -188,7 +194,7 @@ class WizardPages:
                 request, snapshot, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
                 wrong=is_wrong, once=submission.form or secrets.token_hex(8), draft=name,
                 nodes=copy.node_names(), before=before(),
-                accepted=accepted,
+                accepted=accepted, advice=advice(copy, snapshot) if advice else None,
             )  # fmt: skip
 
         return await self._room.run(request, make)

@@ -23,6 +23,7 @@ from manage.configuration.monitors_check import check_monitors, unmonitored
 from manage.configuration.sections import is_object, resource_default_names
 from manage.simulation.inactive_resources import InactiveReason
 from manage.status.background_health_results import A_FILE, LiveResults
+from manage.status.fencing_limits import about_power_loss
 from manage.status.health import findings
 from manage.status.health_finding import REMEMBERED_S, RISK, WELL, Finding
 from manage.status.model import ClusterStatus
@@ -55,7 +56,8 @@ def all_findings(
     if (run := rolling_restart_record.read(document)) is not None:
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
-    live = [*live, *about_recovery_policy(document), *about_masks(document, model), *about_bmc_ownership(document)]
+    live = [*live, *about_recovery_policy(document), *about_masks(document, model)]
+    live = [*live, *about_bmc_ownership(document), *about_power_loss(document)]
     reports = [each for each in reports if each.code != BMC_OWNERSHIP]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()

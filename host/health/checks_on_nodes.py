@@ -34,6 +34,7 @@ from manage.drill.forecast_inputs import quorum_evidence, with_readings
 from manage.replication.state_collection import discard_during_switchover
 from manage.status.background_health_results import NO_DC, LiveResults, not_run
 from manage.status.conditions import cluster_of
+from manage.status.fencing_limits import about_power_off_times
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
 from manage.status.stopped_resources import listed
@@ -74,6 +75,7 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     if not any(each.check == passed.check for each in found):
         found.append(passed)
     found += FencingReadiness(document, nodes.failover, test).findings(status.fencing, addresses_of)
+    found += about_power_off_times(document, has_arbiter=bool(evidence.arbiter))
     is_sbd_broken = any(each.level == WRONG and each.code.startswith("fencing.sbd-") for each in found)
     files = examine_nodes(document, nodes.failover)
     observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, is_sbd_broken, is_for_root, files)

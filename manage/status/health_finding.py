@@ -21,6 +21,8 @@ _SEVERITY_WIDTH = max(map(len, SEVERITIES.values()))
 REMEMBERED_S = 24 * 3600
 """How long a past event, such as a fencing or the crash of a daemon, is reported."""
 PARTLY_CHECKED, NEVER_RESET = "failover.partly-checked", "fence-targets.never-reset"
+NOT_MEASURED = "fence-targets.not-measured"
+BMC_ONLY = "power-loss.bmc-only"
 
 Fact = str | int | bool | tuple[str, ...]
 
@@ -87,9 +89,10 @@ class Finding(Struct, frozen=True):
     def is_notable(self) -> bool:
         """Whether quiet output and alerts include the finding.
 
-        They omit passed checks, and the limits of read-only checks, which a healthy cluster has permanently.
+        They omit passed checks, and the limits of read-only checks and of fence devices, which a healthy cluster can
+        have permanently.
         """
-        return self.level != WELL and self.code not in (PARTLY_CHECKED, NEVER_RESET)
+        return self.level != WELL and self.code not in (PARTLY_CHECKED, NEVER_RESET, NOT_MEASURED, BMC_ONLY)
 
     def line(self, now: int) -> str:
         """Return the finding as one line for the shell. It begins with the severity."""

@@ -31,7 +31,9 @@ from manage.change.review import Review
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
+from manage.drill.forecast_inputs import quorum_evidence
 from manage.language.parse import parse_line
+from manage.status.fencing_limits import SetupAdvice, setup_advice
 from stonith.messages import DeviceAnswer
 
 
@@ -88,12 +90,22 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     require_separate_bmcs(session.copy.document, made)
     session.info(f"querying the power status of the nodes with {agent}; no node is fenced")
     _check_results(session, check_devices_locally(made, nodes), nodes)
+    has_arbiter = session.backend.live and bool(quorum_evidence(session.backend).arbiter)
+    advice = setup_advice(session.copy.document, made, has_arbiter=has_arbiter)
     try:
         load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
         _warn_of_levels(session, nodes)
         _configure(session)
     finally:
         session.drop_copy()
+    _print_advice(session, advice)
+
+
+def _print_advice(session: ShellSession, advice: SetupAdvice) -> None:
+    if advice.power_loss:
+        session.warning(advice.power_loss)
+    for line in advice.slow_failover:
+        session.info(line)
 
 
 def _warn_of_levels(session: ShellSession, nodes: list[str]) -> None:

@@ -20,7 +20,9 @@ def test_a_new_cluster_gets_fencing_then_an_address_then_a_service(tmp_path: Pat
     told = editor.opens("/wizards")
     assert told.index("Fencing powers off") < told.index("Virtual IP address Clients") < told.index("Service Choose")
     editor.follows("Set up")
-    editor.opens("/wizards/fencing?agent=fence_ipmilan")
+    told = editor.opens("/wizards/fencing?agent=fence_ipmilan")
+    assert "Services on n1 and n2 would not fail over if their node lost mains power" in told
+    assert "crm cluster fence-test --reset NODE" in told
     told = editor.presses(SEE, **{"n1:ip": "192.0.2.1", "username": "admin", "password": SECRET})
     assert "This field is required" in told
     assert "the BMC of n1 is also the BMC of n2" in editor.presses(SEE, **{"n2:ip": "192.0.2.1"})

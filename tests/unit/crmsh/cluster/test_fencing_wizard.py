@@ -180,6 +180,18 @@ def test_bmc_for_several_nodes_is_rejected_even_with_force(cib: Path, words: str
     assert (ran.failed, ran.cib) == (True, TWO_NODES)
 
 
+def test_pair_with_only_bmcs_is_told_its_limits(cib: Path) -> None:
+    power_loss = "services on alpha and beta would not fail over if their node lost mains power"
+    ran = run(cib, "cluster fence-setup fence_ipmilan alpha:ip=10.0.0.1 beta:ip=10.0.0.2")
+    assert not ran.failed
+    for text in (power_loss, "Add a switched PDU or SBD", "fence-test --reset NODE", "heartbeat arbiter --enable"):
+        assert text in ran.err
+    assert f"WARNING      {power_loss}" in run(cib, "cluster health").out
+    assert power_loss not in run(cib, "cluster health --quiet").out
+    assert power_loss not in run(cib, "cluster fence-setup fence_outlets ip=1 alpha:plug=one beta:plug=two").err
+    assert power_loss not in run(cib, "cluster health").out
+
+
 def test_missing_values_are_prompted_for(cib: Path) -> None:
     answers = iter(["fence_board", "10.0.0.1", "10.0.0.2", "geheim", "y"])
     questions: list[str] = []
