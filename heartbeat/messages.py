@@ -159,6 +159,8 @@ class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
     """The failed (receiver, sender) paths that explain the loss of nodes that this node can still reach."""
     lease: Lease | None = None
     """The fencing lease, if the view lacks the other node of a pair and the two nodes have agreed on one."""
+    heard_at: Milliseconds = Milliseconds(0)
+    """The time of the last heartbeat from a silent node in `lost`, or 0 if that is unknown."""
 
 
 def unheard(node: str, deaf: Iterable[Deaf]) -> str:

@@ -604,11 +604,15 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     def _installed(self, installed: Installed, now: Milliseconds) -> list[Effect]:
         view = installed.view
+        gone = (
+            each.name for each in self._silent if each not in view.members and not self._detector.is_superseded(each)
+        )
+        heard_at = self._detector.last_heard_of(tuple(gone)) or Milliseconds(0)
         self._silent = tuple(member for member in self._silent if member in view.members)
         back = self._remember_view(view, installed.left, installed.lost, installed.detected_at)
         self._quorum_state.installed(view, installed.still_heard, self._departed.known_down(view), now)
         message = ViewInstalled(
-            view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf
+            view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf, heard_at=heard_at
         )
         effects: list[Effect] = [*back, *self._notify_view(message, now)]
         effects += self._run_session(MembersChanged(view), now)

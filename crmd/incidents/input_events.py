@@ -242,7 +242,7 @@ class FactCollector:
     def _from_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
         before, self._members = self._members, frozenset(message.view.names)
         self._incarnations = message.view.members
-        heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
+        heard_at = at - now + (message.heard_at or (message.detected_at or now) - self._deadtime_ms)
         for node in message.lost:
             if _was_released(document, node):
                 continue
