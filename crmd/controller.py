@@ -239,7 +239,7 @@ class Controller:
             down,
             lease.request,
             lease.released_in,
-            barred=self._member.local_fencer.bars,
+            barred=self._member.local_fencer.bars if self._member.is_welcomed else None,
         )
 
     @property

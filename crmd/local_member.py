@@ -156,6 +156,7 @@ class LocalMember:
         self._outbox = outbox
         self._replica = replica
         self.started = now
+        self.is_welcomed = False
         self.cib = cib = CibView(replica, settings.zone)
         self.membership = membership = KnownMembership()
         self.lost_peer = LostPeer(cib, membership)
@@ -222,6 +223,7 @@ class LocalMember:
         self.membership.welcomed(message)
         self.local_fencer.configure(now)
         self.local_fencer.restore_bars(message.barred, now)
+        self.is_welcomed = True
         if message.view is not None:
             # Include the lost nodes, because the previous controller may have died during their stop-grace.
             view = ViewInstalled(

@@ -363,8 +363,8 @@ class StillHere(msgspec.Struct, frozen=True, tag=True):
     """The terms that this node requests for the fencing lease of a pair."""
     lease_released_in: int = 0
     """The current view number of a pair, or 0 while a job or a command of a fence race is pending."""
-    barred: tuple[BarredDevice, ...] = ()
-    """The fencer's bars, which the daemon keeps for a restarted controller."""
+    barred: tuple[BarredDevice, ...] | None = None
+    """The fencer's bars, which the daemon keeps for a restarted controller. None until it has handled `Welcome`."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):

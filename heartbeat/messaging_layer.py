@@ -341,7 +341,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     def _on_keepalive(self, message: StillHere) -> None:
         self._promise.wanted, self._dc = message.self_resets, message.dc
-        self._barred = message.barred
+        if message.barred is not None:
+            self._barred = message.barred
         self._is_awaited_report_due = True
         self._fence_lease.request(message.lease, self._settings.deadtime_ms, self._acknowledgement_age_ms)
         self._fence_lease.release(message.lease_released_in, self.view, self._voters)
