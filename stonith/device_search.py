@@ -1,5 +1,7 @@
 """Find the devices that can fence a target, by querying them once their agents' metadata is known."""
 
+from collections.abc import Iterable
+
 from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
@@ -13,16 +15,19 @@ class DeviceSearch:
     device is not used.
     """
 
-    def __init__(self, device_registry: DeviceRegistry, runs: DeviceRuns, job: int, target: str) -> None:
+    def __init__(
+        self, device_registry: DeviceRegistry, runs: DeviceRuns, job: int, target: str, reaching: Iterable[str] = ()
+    ) -> None:
         """Prepare a search for the devices that can fence `target`.
 
-        `job` is the number of the fencing job that needs the result.
+        `job` is the number of the fencing job that needs the result. The devices in `reaching` are known to reach
+        the target, and are not queried.
         """
         self._device_registry = device_registry
         self._runs = runs
         self._job = job
         self._target = target
-        self._reaches: dict[str, bool] = {}
+        self._reaches: dict[str, bool] = dict.fromkeys(reaching, True)
         """Whether each device can fence the target."""
         self._asked_status: dict[str, int] = {}
         """The number of `status` calls made to each device."""

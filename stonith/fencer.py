@@ -423,7 +423,8 @@ class Fencer:
         job.stage = JobStage.GATHERING
         if not self._device_registry.devices:
             job.problems.append("no fencing device is configured")
-        job.inquiry = DeviceSearch(self._device_registry, self._runs, job.number, job.target)
+        reaching = self._power.unanswering_devices(job.target, self._now)
+        job.inquiry = DeviceSearch(self._device_registry, self._runs, job.number, job.target, reaching)
         self._inquire(job, job.inquiry)
 
     def _inquire(self, job: FencingJob, inquiry: DeviceSearch) -> None:

@@ -191,12 +191,12 @@ class PowerWatch:
         return all(
             self.answers.is_repeatedly_off(device, target)
             and self._registry.is_authoritative(device)
-            and self.was_on(device, target, now)
+            and self._was_on(device, target, now)
             and not self.bars.is_barred(device, target)
             for device in level
         )
 
-    def was_on(self, device: Device, target: str, now: Milliseconds) -> bool:
+    def _was_on(self, device: Device, target: str, now: Milliseconds) -> bool:
         """Return whether the device has recently reported the target's last known incarnation as on."""
         life, at = self._on.get(power_source(device, target), (None, now))
         return life == self._lives.get(target, 0) and now - at <= RECENT_MS
@@ -261,6 +261,11 @@ class PowerWatch:
             self._out.append(SendFencer(to, message))
 
     # Fencing
+
+    def unanswering_devices(self, target: str, now: Milliseconds) -> list[str]:
+        """Return the devices that are known to reach `target`, but whose query would now delay the other devices."""
+        silent = (device for device in self._devices.values() if self.answers.is_unanswered(device, target, now))
+        return [device.id for device in silent if self._was_on(device, target, now)]
 
     def revise_plan(
         self, plan: list[Alternative], target: str, now: Milliseconds
