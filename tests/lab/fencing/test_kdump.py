@@ -59,6 +59,7 @@ def test_a_node_that_writes_its_dump_is_not_reset(site: PlainSite) -> None:
 def test_silent_node_is_reset_although_another_host_sends_kdump_messages(site: PlainSite) -> None:
     site.lab.client.boot()
     site.lab.power_cut("n1")
+    site.lab["n1"].boot()  # For a node that is off, the cluster would skip kdump.
     with site.lab.client.spawn(["/usr/libexec/fence-agents/fence_kdump_send", "-i", "1", site.lab["n2"].address]):
         try:
             site.wait_running_on("shop", "n2")
