@@ -71,6 +71,11 @@ class FencingWatch(Watch):
         self._seen_at_request: dict[tuple[str, str], int] = {}
         self._cut_short: set[tuple[str, int]] = set()
         """The (node, boot count) pairs that a device ended while the node was running."""
+        self._unstable_until = 0
+
+    def link_is_unstable(self, duration_ms: int) -> None:
+        """Record that nodes can rejoin and be lost again for a while. Their repeated resets are no fencing loop."""
+        self._unstable_until = self.world.now + duration_ms
 
     def requested(self, by: str, target: str) -> None:
         """Record that a controller asks its executor to fence a node. A stalled executor runs the agent much later."""
@@ -122,6 +127,7 @@ class FencingWatch(Watch):
             reset.outlived = _sees(reset.by, target) and target.messaging is not reset.life
         before, length = self._chain.get(target.name, (0, 0))
         follows = target.powered and target.boots == before + 1 and (target.name, target.boots) not in self._used
+        follows = follows and self.world.now >= self._unstable_until
         self._chain[target.name] = (target.boots, length + 1 if follows else 1)
         if length >= CHAIN_MAX and follows:
             self.fail(

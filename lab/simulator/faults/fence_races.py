@@ -36,6 +36,7 @@ def arbiter_paths(*nodes: str) -> list[tuple[str, str]]:
 
 def flap(cluster: Infrastructure, rng: random.Random, duration_ms: int) -> None:
     """Make the cluster link fail repeatedly, and work only for moments in between. Each direction returns by itself."""
+    cluster.invariants.fencing.link_is_unstable(duration_ms)
     at_ms = 0
     while at_ms < duration_ms:
         down_ms = min(rng.randint(*_LINK_DOWN_MS), duration_ms - at_ms)
@@ -52,6 +53,7 @@ def lose_packets(cluster: Infrastructure, share: float, duration_ms: int) -> Non
     def end() -> None:
         cluster.network.weather.loss = 0
 
+    cluster.invariants.fencing.link_is_unstable(duration_ms)
     cluster.network.weather.loss = share
     cluster.world.after(duration_ms, end)
 
