@@ -86,7 +86,7 @@ class OutageCase(Observer):
         self._end_script()
         if self._outage.must_fence and not (self._resets and self._hosts()):
             self.report(Harm.NO_FAILOVER, "the service is down" if self._resets else "no node was fenced")
-        is_brief = self._world.now - self._began <= TOLERATED_FAULT_MS
+        is_brief = self._world.now - self._began <= TOLERATED_FAULT_MS and not self._outage.cuts_power
         for _ in range(self._outage.times - 1):
             self._run(PAUSE_BETWEEN_MS)
             self._begin_script()
@@ -174,7 +174,7 @@ class OutageCase(Observer):
         text = f"resets: {', '.join(sorted(resets.elements()))}"
         # A switch outage is a loss of every node, but the two nodes of a pair have only lost each other.
         losses = resets.total() if self.setup.is_power_fenced_pair else max(resets.values(), default=0)
-        if losses > max(outage.times * outage.losses, self._blocked_stops):
+        if losses > max(outage.times * outage.losses + outage.cuts_power, self._blocked_stops):
             self.report(Harm.REPEATED_RESET, text)
         if outage.spares_active and self.setup.kind in ("pair", "pair-dc") and resets[self.setup.active]:
             self.report(Harm.WRONG_SURVIVOR, text)

@@ -31,7 +31,8 @@ class Outage:
     breaks_service: bool = False
     """Whether the service itself fails. It may then be stopped however short the fault is, but no node may be reset."""
     losses: int = 1
-    """The most power cuts that one occurrence of the fault justifies, including its own."""
+    """How often each occurrence of the fault can separate the nodes. Each loss justifies one reset."""
+    cuts_power: bool = False
     must_fence: bool = False
     """Whether a node must have been fenced, and the service must run, before the fault ends."""
     spares_active: bool = False

@@ -151,6 +151,11 @@ _FINDINGS = (
     "pair patient bmcs-only 25",
     # A device's delay equals the race delay.
     "pair-delay patient split 25",
+    # The two directions of the link fail at different times, or a BMC is slow.
+    "pair+off1 patient skew 5",
+    "pair+off8 patient plain 1",
+    # A power-on fails in two successive rounds.
+    "arbiter+off1 patient wrong-off-passive 3.5",
     # Only TCP is blocked, also after the node's reboot.
     "three fast tcp-passive 33",
 )
@@ -177,7 +182,7 @@ _RACE_SETUPS = [
 ]
 _RACE_MOMENTS = 8
 """How many moments of each fault `races` takes on each setup."""
-_SAMPLED_DURATIONS = 30
+_SAMPLED_DURATIONS, _SAMPLED_RACES = 22, 8
 _SAMPLED_PAIRS, _SAMPLED_SUSPENDED, _SAMPLED_VERDICTS = 170, 100, 40
 
 
@@ -259,7 +264,7 @@ def findings() -> list[Sequence]:
 
 
 def sample() -> list[Sequence]:
-    """Return the findings, a move for each setup, and a fixed selection from the four large plans."""
+    """Return the findings, a move for each setup, and a fixed selection from the five large plans."""
     return [
         *findings(),
         *(Sequence(setup, ("move",)) for setup in (*_IDLE, *_SLOW)),
@@ -267,6 +272,7 @@ def sample() -> list[Sequence]:
         *sorted(suspended(), key=shuffled)[:_SAMPLED_SUSPENDED],
         *sorted(verdicts(), key=shuffled)[:_SAMPLED_VERDICTS],
         *sorted(durations(), key=shuffled)[:_SAMPLED_DURATIONS],
+        *sorted(races(), key=shuffled)[:_SAMPLED_RACES],
     ]
 
 

@@ -103,7 +103,7 @@ def _handover(cluster: Infrastructure, node: str, *, is_one_way: bool = False) -
     """Move the service to the peer. With `is_one_way`, the peer's packets are lost a few seconds before the split."""
     peer = _peer(cluster, node)
     cluster.tempo.agents.update(dict.fromkeys(("start", "stop"), (_HANDOVER_STEP_MS, _HANDOVER_STEP_MS)))
-    cluster.clients.ban(APP, node)
+    cluster.clients.prefer(APP, peer)
     yield
     if is_one_way:
         cluster.network.cut(peer, node)
@@ -166,7 +166,7 @@ PAIR_RACES = {
             **{f"slow-{part}": Outage(partial(_stall_in_split, part=part), must_fence=True) for part in STALLING_PARTS},
             "late-command": Outage(_late_command),
             "paused": Outage(_paused, must_fence=True),
-            "mains": Outage(_mains, losses=2),
+            "mains": Outage(_mains, cuts_power=True),
             "wrong-off": Outage(_wrong_off, latest_s=8),
         }
     ),

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.simulation
         ("pair", "switch", 7, []),
         ("pair", "switch", 50, []),
         ("pair", "stall", 8.25, []),
-        ("pair", "bmcs-only", 8, ["n1"]),
+        ("pair", "bmcs-only", 8, ["n2"]),
         ("pair-delay", "split", 20, ["n2"]),
         ("arbiter@corosync", "switch", 9, []),
         ("three", "staggered", 6, []),
@@ -40,10 +40,10 @@ def test_a_node_that_resumes_while_its_bmc_acts_is_reset_once(layout):
     power.delay_ms = (100, 100)
     power.latency_ms = (2000, 2000)
     case.begin("stall")
-    case.run_to(10_500 if layout == "pair" else 4000)
+    case.run_to(36_500 if layout == "pair" else 3500)
     case.finish()
     trace = "\n".join(case.trace)
-    assert "fence.aborted" in trace
+    assert trace.index("Receiving heartbeats from n2") < trace.index("n2: power off"), trace
     assert (case.failures, case.cluster.machines["n2"].boots, trace.count("fence.asked")) == ({}, 2, 1), trace
 
 
@@ -147,13 +147,13 @@ def test_fencing_succeeds_within_a_minute_after_a_long_device_failure():
 
 
 def first_commands(cluster):
-    """Split the pair with a device that hangs, and return the times of the two nodes' commands."""
+    """Split the pair with a device that hangs, and return the second of the first command against each node."""
     cluster.fence_ok = False
     cluster.power.hangs = True
     split(cluster)
     began = cluster.now
-    cluster.run(30_000)
-    return [round((at - began) / 1000) for at, _ in cluster.fence_log]
+    cluster.run(100_000)
+    return {target: round((at - began) / 1000) for at, target in reversed(cluster.fence_log)}
 
 
 def test_a_stop_that_the_peer_missed_does_not_make_both_nodes_second():
@@ -167,9 +167,8 @@ def test_a_stop_that_the_peer_missed_does_not_make_both_nodes_second():
     cluster.results["n2", "a", "start"] = (1, 20)
     cluster.process_dies("n2", "a")
     cluster.run(1200)
-    first, second = first_commands(cluster)
-    assert first >= 5
-    assert second - first >= 5
+    commands = first_commands(cluster)
+    assert abs(commands["n1"] - commands["n2"]) >= 28, commands
 
 
 @pytest.mark.parametrize("fencing", [True, False])

@@ -23,10 +23,10 @@ def harms(case, fault, seconds):
     return set(case.failures)
 
 
-def test_devices_that_are_slower_than_the_race_delay_leave_no_survivor():
+def test_devices_that_are_slower_than_power_timeout_leave_no_survivor():
     case = pair()
-    case.cluster.power.latency_ms = (15_000, 15_000)
-    assert harms(case, "split", 40) == {Harm.NO_SURVIVOR, Harm.REPEATED_RESET, Harm.STUCK}
+    case.cluster.power.latency_ms = (50_000, 50_000)
+    assert harms(case, "split", 100) == {Harm.NO_SURVIVOR, Harm.REPEATED_RESET, Harm.STUCK}
 
 
 def test_a_device_that_falsely_reports_off_causes_a_double_start():
