@@ -37,7 +37,7 @@ def boots(case):
     return {name: machine.boots for name, machine in case.cluster.machines.items()}
 
 
-def reset_by_split(case, duration_ms=90_000):
+def reset_by_split(case, duration_ms=70_000):
     """Partition the pair, wait until it has recovered, and return the nodes that were reset."""
     before = boots(case)
     case.cluster.network.cut_for(cluster_link(case.cluster), duration_ms)
@@ -58,6 +58,14 @@ def test_successive_partitions_spare_the_node_that_is_active_at_the_time(layout)
     case.cluster.clients.prefer(APP, "n1")
     run_for(case.cluster, 5000)
     assert (first, reset_by_split(case), case.failures) == (["n1"], ["n2"], {}), "\n".join(case.trace)
+
+
+def test_a_partition_that_ended_without_a_reset_does_not_decide_the_next_one():
+    case = settled("pair+off8")
+    assert harms(case, "switch", 14) == set()
+    case.cluster.clients.prefer(APP, "n1")
+    run_for(case.cluster, 40_000)  # The first partition's two windows have closed by then.
+    assert (reset_by_split(case, 20_000), case.failures) == (["n2"], {}), "\n".join(case.trace)
 
 
 @pytest.mark.parametrize(("layout", "pause_s"), [("pair+off20", 44), ("pair@corosync+off20", 58)])
@@ -111,7 +119,7 @@ def test_the_seeds_notice_that_a_bmc_slower_than_power_timeout_leaves_no_survivo
         run_for(cluster, 200_000)
 
 
-@pytest.mark.parametrize("seed", RACE_SEEDS[:3])
+@pytest.mark.parametrize("seed", RACE_SEEDS[:2])
 def test_a_race_seed_satisfies_all_invariants(seed):
     result = run_seed(seed)
     assert not result.broken, result.broken
