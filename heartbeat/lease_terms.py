@@ -21,8 +21,8 @@ _SLOT_WINDOW_EXTRA_MS = 40_000
 """The terms cannot change during a failure, so a slot must suffice for an agent that has become much slower."""
 _SLOT_MARGIN_MS = 30_000
 """Covers the error in a node's estimate of its peer's clock, and the drift of both clocks over several hours."""
-_SLOT_UNIT_MS = 20_000
-"""Slots are multiples of this length, so that the slots of old and new terms regularly begin together."""
+_SLOT_MS_MIN = 120_000
+"""Longer slots double this length, so that each of the leader's longer slots begins together with a shorter one."""
 
 
 class TurnNeeds(Struct, frozen=True, array_like=True):
@@ -68,7 +68,9 @@ def lease_terms(holder: str, first: TurnNeeds, second: TurnNeeds) -> LeaseTerms:
     second_closes_ms = second_ready_ms + second.window_ms + second.detection_ms
     pause_ms = max(first.gap_ms, second.gap_ms) + _SLOT_MARGIN_MS
     least_ms = max(first.window_ms, second.window_ms) + _SLOT_WINDOW_EXTRA_MS + pause_ms
-    slot_ms = -(-least_ms // _SLOT_UNIT_MS) * _SLOT_UNIT_MS
+    slot_ms = _SLOT_MS_MIN
+    while slot_ms < least_ms:
+        slot_ms *= 2
     slots_begin_ms = second_closes_ms + second.gap_ms
     return LeaseTerms(
         holder, first_closes_ms, second_opens_ms, second_closes_ms, slots_begin_ms, slot_ms, slot_ms - pause_ms
@@ -89,7 +91,7 @@ class Lease(Struct, frozen=True):
     terms: tuple[LeaseTerms, ...]
     """The terms that the peer may be following. There are two until the peer has confirmed a change."""
     heard_at: Milliseconds
-    """When the last message arrived that this node acknowledged."""
+    """When the last message arrived that this node acknowledged, or any message if the lease is not renewed."""
     acknowledged_at: Milliseconds
     """When this node sent its last message that the peer acknowledged."""
     is_leader: bool
@@ -99,7 +101,7 @@ class Lease(Struct, frozen=True):
     is_renewed: bool = True
     """Whether the peer acknowledged a message in their last common view.
 
-    Otherwise a command that the peer sent during an earlier partition may still take effect.
+    Otherwise a command that the peer sent during an earlier partition may still take effect, and only slots apply.
     """
 
     @property
@@ -113,9 +115,9 @@ class Lease(Struct, frozen=True):
         return next(Window(max(opens, earliest), closes) for opens, closes in windows if max(opens, earliest) < closes)
 
     def _windows(self, terms: LeaseTerms, earliest: int) -> Iterator[Window]:
-        if terms.holder == self.node:
+        if self.is_renewed and terms.holder == self.node:
             yield Window(self.acknowledged_at, self.acknowledged_at + terms.first_closes_ms)
-        else:
+        elif self.is_renewed:
             yield Window(self.heard_at + terms.second_opens_ms, self.acknowledged_at + terms.second_closes_ms)
         begin = max(earliest, self.heard_at + terms.slots_begin_ms)
         period_ms = 2 * terms.slot_ms

@@ -44,6 +44,8 @@ class FenceLease:
         self._request: LeaseRequest | None = None
         self._age_ms = 0
         self._peer: _Peer | None = None
+        self._received_at = Milliseconds(0)
+        """When the peer's last message arrived, in any view."""
         self._is_in_use = False
         """Whether the controller may still act on the lease that it received, or a command may still take effect."""
 
@@ -77,7 +79,8 @@ class FenceLease:
         is_leader = self._name < name
         ahead_ms = 0 if is_leader else peer.ahead_ms
         is_renewed = peer.met_at is not None and peer.acknowledged_at >= peer.met_at
-        return Lease(self._name, peer.terms, peer.heard[1], peer.acknowledged_at, is_leader, ahead_ms, is_renewed)
+        heard_at = peer.heard[1] if is_renewed else self._received_at
+        return Lease(self._name, peer.terms, heard_at, peer.acknowledged_at, is_leader, ahead_ms, is_renewed)
 
     @property
     def news(self) -> LeaseNews | None:
@@ -105,7 +108,10 @@ class FenceLease:
         now: Milliseconds,
     ) -> None:
         """Process the lease's part of a peer's newest message. Release 1.2 sends none."""
-        if sender.name != self._peer_name(voters) or view is None or sender not in view.members:
+        if sender.name != self._peer_name(voters):
+            return
+        self._received_at = now
+        if view is None or sender not in view.members:
             return
         if message is None:
             self._peer = None
