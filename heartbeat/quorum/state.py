@@ -105,6 +105,8 @@ class QuorumState:
         """Compute quorum for a new cluster membership. `down` lists the nodes outside it that are known to be down."""
         self._view, self._members, self._down = view, frozenset(view.members), down
         self._core.installed(view, still_heard)
+        if (other := self._other()) in view.names and other in self._detector.heard:
+            self._vote.record_peer_claim(self._detector.heard[other].arbiter)
         self._meet_quorate()
         self.result = self._evaluate(now)
 
@@ -162,6 +164,8 @@ class QuorumState:
         view = self._view
         if view is None or heartbeat.sender not in self._members:
             return []
+        if heartbeat.sender.name in self._pair():
+            self._vote.record_peer_claim(heartbeat.arbiter)
         if heartbeat.sender.name in self._pair() and heartbeat.view == view_id(view):
             self._together = view.number
             self._ping_node.other_reaches = heartbeat.reaches

@@ -177,7 +177,8 @@ class QuorumCore:
                 f"{other} is unreachable, and the arbiter {known.arbiter} has not given its vote to this "
                 f"node; {way_out}"
             )
-        if known.vote == "kept" and not known.fencing:
+        if known.vote == "kept" and (self._complete or not known.fencing):
+            # The holder fences without a window, so a node that it may still be fencing must not fence it.
             return (
                 f"{other} is unreachable, but holds the vote of the arbiter {known.arbiter} and may still "
                 f"run resources; {way_out}"

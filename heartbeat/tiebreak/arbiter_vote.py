@@ -63,6 +63,14 @@ class ArbitersVote:
         if self.stance == COUNTS_ON_ARBITER and self._claimed_by is None:
             self._claimed_by = sequence
 
+    def record_peer_claim(self, stance: int) -> None:
+        """Record that the peer relies on the arbiter, if `stance` says so.
+
+        Call this for every heartbeat that this node may acknowledge, because the peer then considers its claim known.
+        """
+        if stance == COUNTS_ON_ARBITER:
+            self._other = stance
+
     def record_peer_mode(self, stance: int, answered: int) -> None:
         """Record whether the peer relies on the arbiter (its `stance`).
 

@@ -185,7 +185,15 @@ def test_node_denied_the_arbiter_vote_behaves_as_if_started_alone() -> None:
     quorum.installed(view(1, "a", "b"), ())
     quorum.installed(view(2, "a"), ())
     assert not quorum.result(NEVER, EARLY, Evidence(vote="refused", fencing=True)).quorate
+    given = Evidence(vote="given", fencing=True)
+    assert not quorum.result(NEVER, EARLY, given).quorate
+    late = quorum.result(NEVER, LATE, given)
+    assert (late.quorate, late.basis, late.config_writes) == (True, "alone", False)
+
+
+def test_starting_node_fences_an_unreachable_holder_of_the_vote_after_initdead() -> None:
+    quorum = core("ab")
+    quorum.installed(view(1, "a"), ())
     silent = Evidence(vote="kept", fencing=True)
     assert not quorum.result(NEVER, EARLY, silent).quorate
-    late = quorum.result(NEVER, LATE, silent)
-    assert (late.quorate, late.basis, late.config_writes) == (True, "alone", False)
+    assert quorum.result(NEVER, LATE, silent).quorate
