@@ -59,6 +59,10 @@ class PowerOffTimes(msgspec.Struct, frozen=True):
         times = (*earlier, rounded_ms)[-KEPT_MEASUREMENTS:]
         return PowerOffTimes(max(self.serial + 1, wall), self.by_device | {digest: times})
 
+    def longest_ms(self, device: Device) -> int | None:
+        """Return a device's longest recent measurement, or None if it has none."""
+        return max(self.by_device.get(device_digest(device), ()), default=None)
+
     def limited_to(self, digests: Collection[str]) -> PowerOffTimes:
         """Return the record without the measurements of other devices."""
         kept = {digest: times for digest, times in self.by_device.items() if digest in digests}
@@ -71,8 +75,7 @@ class PowerOffTimes(msgspec.Struct, frozen=True):
 
 def power_off_ms(document: Document, device: Device, target: str) -> int | None:
     """Return the longest recent time in which a device switched a node off, or None if it has not been measured."""
-    record = published_times(document).get(target.lower(), PowerOffTimes())
-    return max(record.by_device.get(device_digest(device), ()), default=None)
+    return published_times(document).get(target.lower(), PowerOffTimes()).longest_ms(device)
 
 
 def published_times(document: Document) -> dict[str, PowerOffTimes]:

@@ -12,6 +12,7 @@ from lab.simulator.nodes.machine import SimulatedMachine
 from lrmd.messages import Operation
 from stonith.device import Device
 from stonith.host_mapping import in_static_list, static_names
+from stonith.power_off_times import PowerOffTimes
 
 BOOT_MS = (20_000, 90_000)
 FENCING_MS = 2_000
@@ -22,6 +23,8 @@ DUMP_AWAITED_S = 60
 _ASK_THE_NODE = ("ssh", "external/ssh", "suicide")
 _OFF = ("off", "poweroff", "disable")
 _ANSWER_MS = (5, 50)
+_METADATA = METADATA["fence_sim"].replace(' authoritative="1"', "")
+"""The fencer then decides by the agent's name whether its "off" proves that a node is down."""
 
 
 class Devices(Power):
@@ -58,7 +61,7 @@ class Devices(Power):
             world.after(after_ms or world.delay(*_ANSWER_MS), lambda: done(code, output))
 
         if action in ("metadata", "meta-data"):
-            answer(0, METADATA["fence_sim"])
+            answer(0, _METADATA)
         elif action == device.command("list"):
             answer(0, "".join(f"{name},\n" for name in cluster.all_machines))
         elif target is None or action == device.command("monitor"):
@@ -118,8 +121,10 @@ class Devices(Power):
         asking.resources.run_program(operation, agent())
 
     def _took_ms(self, device: Device, target: str) -> int:
-        """Return the duration of the target's last fencing minus all configured delays, or 0 if it is unknown."""
+        """Return the measured time, or else the last fencing's duration without its delays, or 0 if it is unknown."""
         model = self._observer.model
+        if measured_ms := model.power_off_times.get(target.lower(), PowerOffTimes()).longest_ms(device):
+            return measured_ms
         delay_ms = device.delay_range_ms(target)[1]
         delay_ms += interval_ms_or(model.options.values.get("priority-fencing-delay"))
         # If several devices can fence the node, the duration cannot be attributed to one of them.

@@ -27,6 +27,7 @@ from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Resource
+from stonith.power_off_times import published_times
 
 PROMOTION_SCORE = 100
 """The promotion score of every instance if the CIB status has none."""
@@ -56,6 +57,7 @@ class ClusterModel:
         for (name, _, task), took_ms in self._times.items():
             self._longest[name, task] = max(took_ms, self._longest.get((name, task), 0))
         self.fencings_ms = request.fencings_ms
+        self.power_off_times = published_times(given)
 
         root = upgrade_with_status(given.copy().root).root
         self._manage_everything(root)

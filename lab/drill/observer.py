@@ -290,10 +290,7 @@ class DrillObserver(Observer):
         if not by.powered and self._fenced_by.get(by.name) == (target.name, by.boots):
             first, second = sorted((by.name, target.name))
             text = f"{first} and {second} fence each other at the same time (fence race), and both are powered off"
-            mend = (
-                "delay the fencing of one node for longer than the device needs, for example with "
-                f"pcmk_delay_base='{first}:15s'"
-            )
+            mend = "add an arbiter, or set the devices' power_timeout above the time that they need to cut the power"
             if len(self.cluster.machines) > 2 and self.scenario.no_quorum_policy == "ignore":
                 mend = "allow only a partition with quorum to fence: run 'crm configure property no-quorum-policy=stop'"
             self.add_finding("both fenced", "", first, text, mend)

@@ -56,6 +56,7 @@ def simulate_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Pla
     cluster = make_cluster(World(seed, traced=False), scenario, model.content)
     for machine in cluster.all_machines.values():
         machine.clock_error_ms = model.now * 1000 - BOOT_OFFSET_MS
+        machine.disk.power_off_times = model.power_off_times
     observer = DrillObserver(model, cluster)
     cluster.observers.append(observer)
     cluster.agent_behaviour = observer.begin_operation

@@ -16,6 +16,7 @@ from ipc import entry_points, exit_codes
 from ipc.module_command import module_command
 from ipc.tool_error import Failure
 from manage.drill.forecast_inputs import Evidence
+from manage.drill.quorum import TWO_NODES
 from manage.drill.random_messages import KINDS, Answer, Finding, Model, Played, Request, Unplayable
 
 PROGRAM = entry_points.RANDOM_DRILL
@@ -80,7 +81,12 @@ def _length(finding: Finding) -> tuple[int, int]:
 
 
 def fencing_times(evidence: Evidence) -> dict[str, int]:
-    """Return the duration of each node's last fencing by a device, in milliseconds."""
+    """Return the duration of each node's last fencing by a device, in milliseconds.
+
+    The result is empty for a pair, whose durations include the wait for the lease. Its CIB has measured times instead.
+    """
+    if evidence.messaging is not None and evidence.messaging.quorum.expected == TWO_NODES:
+        return {}
     done = (each for each in reversed(evidence.fencings) if each.has_fenced and each.device)
     return {each.target: (each.when - each.asked) * 1000 for each in done if 0 < each.asked <= each.when}
 

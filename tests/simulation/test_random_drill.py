@@ -9,15 +9,21 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from cib.configuration import ConfiguredResource
+from cib.document import Document
+from cib.operations import apply_requests
 from cib.tree.xml import to_line
 from crmd.incidents.operation_timings import Timed
+from crmd.recorded.fencer_adapter import devices_of
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
+from heartbeat.messages import NO_QUORUM, Status
 from ipc.files.node_directories import CONFIG_VARIABLE
 from ipc.tool_error import Failure
 from lab.drill.__main__ import answers
@@ -25,11 +31,13 @@ from lab.drill.dependencies import infer_dependencies
 from manage.cib_backend import FileBackend
 from manage.configuration.working_copy import WorkingCopy
 from manage.drill import random_drill, random_drill_output
+from manage.drill.forecast_inputs import Evidence
 from manage.drill.random_drill import Tally
 from manage.drill.random_messages import Event, Finding, Played, Request, Unplayable
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import fill
 from manage.wizards.definition import all_parameters, load, names
+from stonith.power_off_times import PowerOffTimes, publish_request
 from tests import manual
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
@@ -93,17 +101,10 @@ def file(tmp_path):
 
 MISTAKES = {
     "timeout": ("### A stop timeout is too short", DEVICE, "on a busy node:", slow("stop", 42_000)),
-    "both fenced": (
-        "### Two nodes fence each other",
-        WEB,
-        "uses up the built-in delay:",
-        {"fencings_ms": {"n2": 6000}},
-    ),
     "restart": ("### A rejoining node causes a restart", DEVICE, "instances on all nodes:", {}),
 }
 MENDED = {
     "timeout": ("timeout=60s", "timeout=130s"),
-    "both fenced": ("username=admin", "username=admin pcmk_delay_base=n1:15s"),
     "restart": ("clone webs web", "clone webs web meta interleave=true"),
 }
 
@@ -119,13 +120,36 @@ def test_the_manuals_examples_pass_verify_and_give_the_documented_findings(kind,
     text, known = mistake(kind)
     said = run(file(text), "configure verify")
     assert [line for line in said.err.splitlines() if "there is no agent" not in line] == []
-    first = 50 if kind == "both fenced" else 5  # Only about one run in 60 has the timing of that race.
-    tally = drilled(cib(text), first=first, until=lambda finding: True, **known)
+    tally = drilled(cib(text), first=5, until=lambda finding: True, **known)
     assert kinds(tally) == [kind]
     shown = manual.block(PAGE, MISTAKES[kind][2]).text.splitlines()
     assert shown[0].replace("n2", "n1") == next(random_drill_output.report(tally)).replace("n2", "n1")
     assert shown[1].strip() == f"advice: {tally.found[0].finding.mends[0]}"
-    assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=first, **known)) == []
+    assert kinds(drilled(cib(text.replace(*MENDED[kind])), tally.seeds + 2, first=5, **known)) == []
+
+
+def with_measured_devices(text, took_ms):
+    document = Document.from_bytes(cib(text))
+    (device,) = devices_of(document, concurrent=True).devices
+    record = PowerOffTimes().with_measurement(device, took_ms, 0)
+    apply_requests(document, [publish_request(name, record) for name in ("n1", "n2")])
+    return document.to_bytes()
+
+
+@long(6)
+@pytest.mark.parametrize(("took_ms", "expected"), [(25_000, []), (100_000, ["timeout"])])
+def test_a_pair_is_simulated_with_its_measured_devices(took_ms, expected):
+    assert kinds(drilled(with_measured_devices(NODES + DEVICE + WEB, took_ms), until=lambda _: True)) == expected
+
+
+def test_the_wait_for_the_lease_is_not_mistaken_for_a_slow_device():
+    fencing = SimpleNamespace(target="n1", has_fenced=True, device="power", asked=NOW, when=NOW + 35)
+
+    def times(votes):
+        status = Status("n2", 1, 1, "", None, replace(NO_QUORUM, expected=votes), (), ())
+        return random_drill.fencing_times(Evidence(fencings=(fencing,), messaging=status))
+
+    assert (times(2), times(3)) == ({}, {"n1": 35_000})
 
 
 @long(4)
@@ -268,6 +292,7 @@ def on_corosync(quorum):
         (DEVICE + FILES + "colocation with inf: db fs", {}, "order", "before fs is started"),
         (DEVICE + FILES + "group g db fs", {}, "order", "before fs is started"),
         (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced repeatedly"),
+        ("node n3\n" + DEVICE + WEB + "property no-quorum-policy=ignore", {}, "both fenced", "fence each other"),
         (DEVICE + WEB, {"fencings_ms": {"n1": 100_000, "n2": 100_000}}, "timeout", "the fencing of"),
     ],
 )  # fmt: skip
