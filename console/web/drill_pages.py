@@ -30,7 +30,7 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.drill import forecast_output
-from manage.drill.forecast_inputs import Evidence, with_disks, with_ha_cf
+from manage.drill.forecast_inputs import Evidence, fence_agent_names, with_disks, with_fence_agent, with_ha_cf
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread
 
@@ -110,7 +110,8 @@ class DrillRoutes:
     async def _make(self, visitor: RequestContext, state: object) -> None:
         began = time.monotonic()
         try:
-            evidence, nightly = await _gathered(visitor.sight.follower) if visitor.sight else (Evidence(), None)
+            agents = await self._engine.run(lambda: fence_agent_names(visitor.watcher.snapshot().reading.document))
+            evidence, nightly = await _gathered(visitor.sight.follower, agents) if visitor.sight else (Evidence(), None)
 
             def prepare() -> Callable[[], Losses]:
                 _state_of(visitor)  # The ACLs may have changed in the meantime.
@@ -134,10 +135,11 @@ def _state_of(visitor: RequestContext) -> object:
     return reading.document.version, 0 if reading.live else reading.document.digest()
 
 
-async def _gathered(feed: ClusterFeed) -> tuple[Evidence, Drilled | None]:
+async def _gathered(feed: ClusterFeed, agents: dict[str, str]) -> tuple[Evidence, Drilled | None]:
     """Collect the failure drill's inputs from the members that respond.
 
-    These are resource start timings, fence device test results and the result of the last nightly drill.
+    These are resource start timings, fence device test results, the metadata of the fence `agents`, and the result
+    of the last nightly drill.
     """
     turns, status = asyncio.Semaphore(PARALLEL_NODES_MAX), feed.contact.messaging
     starts: list[Starts] = []
@@ -153,6 +155,8 @@ async def _gathered(feed: ClusterFeed) -> tuple[Evidence, Drilled | None]:
 
     nights = await asyncio.gather(*map(ask, feed.members))
     found = Evidence(tuple(starts), tuple(checks), (), status, status.deadtime_ms if status else 0)
+    for name, agent in agents.items():
+        found = with_fence_agent(found, name, await feed.metadata(agent))
     return await asyncio.to_thread(with_ha_cf, with_disks(found, await feed.disks())), newest_drill(
         nights, int(time.time())
     )

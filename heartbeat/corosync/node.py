@@ -207,7 +207,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def _acknowledgement_age_ms(self) -> int:
-        return round(2 * IDLE_INTERVALS * self._timeouts.keepalive_ms)
+        return self._timeouts.acknowledgement_age_ms
 
     def _members_states(self) -> list[tuple[Member, PeerState]]:
         said = {standing.sender: standing.controller for standing in self._views.peers.values()}

@@ -8,6 +8,7 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import Section, parse, with_value
 from heartbeat.config.corosync_nodes import number
 from heartbeat.corosync.quorum_settings import QuorumSettings, read_quorum
+from heartbeat.corosync.rounds import IDLE_INTERVALS
 from heartbeat.protocol_timeouts import watchdog_timeout_ms
 
 TOKEN_MS_DEFAULT = 3000
@@ -35,6 +36,11 @@ class Timeouts(Struct, frozen=True):
     def keepalive_ms(self) -> int:
         """The interval between a node's periodic messages."""
         return max(10, self.token_ms // KEEPALIVES_IN_TOKEN)
+
+    @property
+    def acknowledgement_age_ms(self) -> int:
+        """The greatest age of a node's last acknowledged message when a link fails, which is two idle rounds."""
+        return round(2 * IDLE_INTERVALS * self.keepalive_ms)
 
     @property
     def silence_ms(self) -> int:

@@ -20,11 +20,10 @@ from manage.common.suggested_fix import advise
 from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.status.health_finding import RISK, UNSEEN, Finding
 from stonith.sbd import SETTINGS, START_DELAY, TIMING, disks_of, has_automatic_timing, read_settings, start_delay_of
-from stonith.timeline import Timeline, race_delay_ms
+from stonith.timeline import Timeline
 
 _FIX = ("crm cluster health", "sbd", "--fix")
-_TOLERATED_RACE_DELAYS = 3
-"""Configured delays are reported if they exceed this multiple of the built-in race delay."""
+_TOLERATED_DELAY_MS = 15_000
 
 
 def about_local_delays(document: Document, node: str) -> Iterator[Finding]:
@@ -46,8 +45,8 @@ def about_delays(timeline: Timeline, nodes: Sequence[str], node: str, settings: 
     if not timeline.uses_sbd(node):
         return
     if settings.get(TIMING) != "manual":
-        yield from _about_fencing_delays(timeline, node, is_automatic=has_automatic_timing(settings))
-    actual_s, needed_s = start_delay_of(settings, timeline.msgwait_s), timeline.last_message_s([node])
+        yield from _about_fencing_delays(timeline, nodes, node, is_automatic=has_automatic_timing(settings))
+    actual_s, needed_s = start_delay_of(settings, timeline.msgwait_s), timeline.last_message_s(node, nodes)
     if not timeline.msgwait_s or actual_s >= needed_s:
         return
     wanted_s = timeline.start_delay_s(nodes)
@@ -64,23 +63,27 @@ def about_delays(timeline: Timeline, nodes: Sequence[str], node: str, settings: 
     )
 
 
-def _about_fencing_delays(timeline: Timeline, node: str, *, is_automatic: bool) -> Iterator[Finding]:
+def _about_fencing_delays(
+    timeline: Timeline, nodes: Sequence[str], node: str, *, is_automatic: bool
+) -> Iterator[Finding]:
     """Report long random and priority delays. pcmk_delay_base is left out, because no setup tool sets it."""
     ranges = ((each, each.delay_range_ms(node)) for each in timeline.fencing.devices if each.is_sbd)
     random_ms, device = max(((most - least, each) for each, (least, most) in ranges), key=lambda pair: pair[0])
     priority_ms = timeline.priority_delay_ms if timeline.layout.has_fence_race else 0
-    built_in_ms, delay_s = race_delay_ms(timeline.layout.deadtime_ms), (random_ms + priority_ms) // 1000
-    if random_ms + priority_ms <= _TOLERATED_RACE_DELAYS * built_in_ms:
+    # The delays run while the peer waits for its window.
+    lease_ms = timeline.lease_wait_ms(node, next((each for each in nodes if each != node), ""))
+    delay_s = (random_ms + priority_ms - lease_ms) // 1000
+    if random_ms + priority_ms <= _TOLERATED_DELAY_MS or delay_s <= 0:
         return
     if is_automatic and sbd_delays.has_former_default(device.parameters):
         remedy = advise("Shorten the delays", *_FIX)
     elif random_ms >= priority_ms:
         remedy = advise("Remove the random delay", "crm resource param", device.id, "delete", sbd_delays.RANDOM)
     else:
-        setting = f"{PRIORITY_DELAY}={sbd_delays.short_priority_delay_s(timeline.layout)}s"
+        setting = f"{PRIORITY_DELAY}={sbd_delays.SHORT_PRIORITY_DELAY_S}s"
         remedy = advise("Shorten the priority delay", "crm configure property", setting)
     cause = "only one partition can have quorum, so no delay is needed"
     if timeline.layout.has_fence_race:
-        cause = f"without them, a built-in delay of {built_in_ms // 1000} s decides a fence race"
+        cause = "the fencing lease decides a fence race without them"
     summary = f"fencing delays prolong a failover from {{}} by up to {delay_s} s"
     yield Finding.of(RISK, "fencing.sbd-slow", summary, cause, remedy=remedy, facts={"delay_s": delay_s})

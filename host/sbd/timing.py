@@ -53,11 +53,15 @@ def read_layout(document: Document) -> Layout:
     if local_corosync.is_engine():
         with local_corosync.conf_errors_as_failure():
             timeouts = read_timeouts(local_corosync.read_root())
-        return Layout(timeouts.deadtime_ms, is_pair and not timeouts.device_ms, timeouts.device_ms)
+        has_race = is_pair and not timeouts.device_ms
+        return Layout(
+            timeouts.deadtime_ms, has_race, timeouts.device_ms, timeouts.acknowledgement_age_ms, on_corosync=True
+        )
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
     if config is None:
         raise Failure(exit_codes.ERROR, "cannot read the deadtime from ha.cf: run 'heartbeat check'")
-    return Layout(config.deadtime, is_pair)  # A pair with an arbiter also races while the arbiter is down.
+    # A pair with an arbiter also races once both nodes have dropped the arbiter.
+    return Layout(config.deadtime, is_pair, acknowledgement_age_ms=config.keepalive)
 
 
 def _layout(context: ProcedureContext) -> Layout:

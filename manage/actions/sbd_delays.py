@@ -16,11 +16,13 @@ from manage.configuration.fencing_timeline import PRIORITY_DELAY, timeline_of
 from manage.configuration.properties import property_value
 from manage.configuration.property_synonyms import property_names
 from manage.configuration.working_copy import WorkingCopy
-from stonith.timeline import Layout, race_delay_ms
+from stonith.timeline import Layout
 
 RANDOM, _TIMEOUT = "pcmk_delay_max", "fencing-timeout"
 _FORMER_RANDOM, _FORMER_PRIORITY_DELAY_S = "30s", 60
 """The delays that version 1.0.0 sets in a two-node cluster."""
+SHORT_PRIORITY_DELAY_S = 10
+"""A priority-fencing-delay that selects the holder of the fencing lease without prolonging a failover."""
 _PARAMETERS = "instance_attributes"
 _HAS_PREFERRED_NODE = (
     "resources//master | resources/bundle/*[@promoted-max>0]"
@@ -77,18 +79,13 @@ def has_former_default(parameters: Mapping[str, str]) -> bool:
     return parameters.get(RANDOM) == _FORMER_RANDOM
 
 
-def short_priority_delay_s(layout: Layout) -> int:
-    """Return a priority-fencing-delay that decides a fence race even if the winner waits for the race delay."""
-    return 2 * race_delay_ms(layout.deadtime_ms) // 1000
-
-
 def shorten_race_delays(copy: WorkingCopy, layout: Layout) -> dict[str, str]:
-    """Replace the delays of version 1.0.0 with the built-in race delay. Return the changes.
+    """Replace the delays of version 1.0.0 with the fencing lease. Return the changes.
 
-    That delay only counts resources. A short priority delay remains if priorities or a primary may select the survivor.
+    A short priority delay remains if priorities or a primary may select the survivor.
     """
     keeps_priority = layout.has_fence_race and bool(copy.root.xpath(_HAS_PREFERRED_NODE))
-    return remove_race_delays(copy, short_priority_delay_s(layout) if keeps_priority else 0)
+    return remove_race_delays(copy, SHORT_PRIORITY_DELAY_S if keeps_priority else 0)
 
 
 def remove_race_delays(copy: WorkingCopy, priority_delay_s: int = 0) -> dict[str, str]:

@@ -21,7 +21,6 @@ from ipc.tool_error import Failure
 from manage.common.error_conversion import cib_errors_as
 from manage.common.suggested_fix import Remedy, advise
 from manage.configuration.fencing_check import devices_for, unreached_nodes
-from manage.configuration.fencing_timeline import timeline_of
 from manage.drill import remediation_advice
 from manage.drill.failover_simulation import (
     ACTIVATING,
@@ -32,7 +31,7 @@ from manage.drill.failover_simulation import (
 )
 from manage.drill.forecast_inputs import Evidence, operations_in_status
 from manage.drill.quorum import TWO_NODES
-from manage.drill.recovery_time_estimates import Durations
+from manage.drill.recovery_time_estimates import Durations, observed_timeline
 from manage.replication.promotable_instances import running_instances
 from manage.replication.replica_sync_state import Sync, judge_replicas
 from manage.simulation.placement_explanation import describe_causes, remedies_for
@@ -45,7 +44,7 @@ from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.gc_pause import paused_gc
 from pengine.local_timezone import process_zone
 from pengine.unpack import unpack_once
-from stonith.timeline import Layout, race_winner
+from stonith.timeline import NodeFailure
 from stonith.unfenceable_nodes import nodes_without_fencing
 
 PAIRS_UP_TO = 8
@@ -176,16 +175,9 @@ class Forecaster:
         self._part_of = {name: part.name for each in self._served for part in each.parts for name in part.containers}
         self._fences = cluster.options.fencing_enabled
         has_race = len(self._voters) == TWO_NODES and self._votes.two_node and not self._arbiter
-        layout = Layout(evidence.deadtime_ms, has_race, evidence.quorum_device_ms)
-        timeline = timeline_of(document, layout, evidence.msgwait_s)
-        devices = {each.id for each in timeline.fencing.devices}
-        running = {
-            node.name: sum(each.id.partition(":")[0] not in devices for each in node.running) for node in cluster.nodes
-        }
-        winner = race_winner(self._voters, running.__getitem__) if has_race else ""
-        racers = sorted(self._voters, key=lambda node: node != winner) if has_race else []
+        timeline = observed_timeline(document, evidence, has_fence_race=has_race)
         self._fencing = timeline.fencing
-        self._durations = Durations(operations_in_status(document), evidence, timeline, racers)
+        self._durations = Durations(operations_in_status(document), evidence, timeline, cluster)
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
@@ -224,22 +216,36 @@ class Forecaster:
             yield "the downtime estimates exclude the time needed to detect the failure"
         if not self._evidence.msgwait_s and any(each.is_sbd for each in self._fencing.devices):
             yield "the downtime estimates exclude SBD's msgwait, because no SBD disk was read"
+        if self._fences and self._evidence.deadtime_ms and (delays := self._hang_delays()):
+            yield f"the downtime estimates assume that a node is switched off. If it hangs instead, add {delays}"
+
+    def _hang_delays(self) -> str:
+        """Describe how much longer a failover takes if a member hangs. The result is empty if it takes no longer."""
+        fenceable = (name for name in self._members if name not in self._unreached)
+        seconds = {name: round(self._durations.hang_delay_ms(name) / 1000) for name in fenceable}
+        if not any(each > 0 for each in seconds.values()):
+            return ""
+        if len(seconds) > TWO_NODES:
+            return f"up to {max(seconds.values())} s"
+        return " and ".join(f"{each} s for {name}" for name, each in seconds.items() if each > 0)
 
     # nodes
 
-    def predict_node_loss(self, *lost: str) -> Loss:
-        """Predict the outcome if the given nodes lose power at the same time and stay off."""
+    def predict_node_loss(self, *lost: str, failure: NodeFailure = "off") -> Loss:
+        """Predict the outcome if the given nodes fail at the same time and stay down."""
         left = [name for name in self._members if name not in lost]
         if not left:
             fates = tuple(Fate(each.name, each.nodes, (), 0, why="no cluster node remains") for each in self._served)
             loss = Loss("pair" if lost[1:] else "node", lost, WRONG if fates else WELL, fates)
             return _advised(loss, [self._quorum_advice(len(self._members))] if fates else [])
         with paused_gc():
-            return self._assess(lost, self._rehearse(lost, quorate=self._has_quorum(left)))
+            durations = self._durations.after(failure, lost)
+            unnoticed_ms = max((self._delay_ms(name, lost, durations) for name in lost), default=0)
+            return self._assess(lost, self._rehearse(lost, durations, quorate=self._has_quorum(left)), unnoticed_ms)
 
-    def _rehearse(self, lost: Collection[str], *, quorate: bool) -> SimulationResult:
+    def _rehearse(self, lost: Collection[str], durations: Durations, *, quorate: bool) -> SimulationResult:
         return self.rehearsal.simulate_loss(
-            lost, self._durations.estimate, quorate=quorate, unfenceable=self._unfenceable(lost)
+            lost, durations.estimate, quorate=quorate, unfenceable=self._unfenceable(lost)
         )
 
     def keeps_quorum(self, *lost: str) -> bool:
@@ -268,8 +274,8 @@ class Forecaster:
     def _arbiter_advice(self) -> Remedy:
         return advise(f"Check that the arbiter {self._evidence.arbiter} is running and reachable")
 
-    def _assess(self, lost: tuple[str, ...], ending: SimulationResult) -> Loss:
-        fates, going_on = self._service_outcomes(lost, ending)
+    def _assess(self, lost: tuple[str, ...], ending: SimulationResult, unnoticed_ms: int) -> Loss:
+        fates, going_on = self._service_outcomes(ending, unnoticed_ms)
         unfenced = [name for name in lost if name in self._unfenceable(lost)]
         device, device_at = ("none", 0) if unfenced else self._fence_test_result(ending.fenced, lost)
         troubles = list(self._recovery_blockers(lost, unfenced, ending))
@@ -335,15 +341,14 @@ class Forecaster:
                     ),
                 )
 
-    def _service_outcomes(self, lost: Collection[str], ending: SimulationResult) -> tuple[list[Fate], list[Fate]]:
-        """Return the predicted outcome for each service that the loss of the `lost` nodes interrupts.
+    def _service_outcomes(self, ending: SimulationResult, unnoticed_ms: int) -> tuple[list[Fate], list[Fate]]:
+        """Return the predicted outcome for each interrupted service. Recovery begins after `unnoticed_ms`.
 
         Clones that stay available are included if their instances change.
         """
         operations: dict[str, list[SimulatedOperation]] = {}
         for operation in ending.operations:
             operations.setdefault(self._part_of.get(operation.resource, operation.resource), []).append(operation)
-        unnoticed_ms = max((self._delay_ms(name, lost) for name in lost), default=0)
         away = ending.gone.union(ending.fenced)
         fates: list[Fate] = []
         going_on: list[Fate] = []
@@ -376,18 +381,18 @@ class Forecaster:
             (fates if hit else going_on).append(fate)
         return fates, going_on
 
-    def _delay_ms(self, name: str, lost: Collection[str]) -> int:
+    def _delay_ms(self, name: str, lost: Collection[str], durations: Durations) -> int:
         """Return how long the loss of one node delays recovery."""
         node = self._cluster.node_by_name[name.lower()]
         if name in self._containers:
             return 0  # the host's executor sees a container exit
-        delay_ms = self._durations.recovery_delay(remote=node.is_remote_kind, fences=self._fences or node.is_guest)
+        delay_ms = durations.recovery_delay(name, remote=node.is_remote_kind, fences=self._fences or node.is_guest)
         if node.connection is None or name not in self._unreached:
             return delay_ms
         # Recovery waits while each member tries to connect to a remote node that cannot be fenced.
-        if any(owner.name in lost for owner in node.connection.found.running_on):
-            delay_ms = self._durations.recovery_delay(remote=False, fences=True)
-        return delay_ms + self._durations.connection_attempts(sum(each not in lost for each in self._members))
+        if owner := next((each.name for each in node.connection.found.running_on if each.name in lost), None):
+            delay_ms = durations.recovery_delay(owner, remote=False, fences=True)
+        return delay_ms + durations.connection_attempts(sum(each not in lost for each in self._members))
 
     def _arrival(self, operation: SimulatedOperation, ending: SimulationResult) -> Arrival:
         task = "promote" if operation.task == "promote" else "start"
@@ -540,9 +545,10 @@ class Forecaster:
         if sum(self._has_quorum(side) for side in (near, *([name] for name in cut))) > 1:
             return self._race(mend)
         if self._has_quorum(near):
-            found, remark = self.predict_node_loss(*cut), f"{abbreviated_list(cut)} cannot be reached on any other link"
+            found = self.predict_node_loss(*cut, failure="hang")
+            remark = f"{abbreviated_list(cut)} cannot be reached on any other link"
         elif winner := next((name for name in cut if self._has_quorum([name])), None):
-            found = self.predict_node_loss(*(name for name in self._members if name != winner))
+            found = self.predict_node_loss(*(name for name in self._members if name != winner), failure="hang")
             remark = f"the cluster would be partitioned, and {winner} would keep quorum"
         else:
             found = self._without_quorum([near, *([name] for name in cut)])
@@ -571,9 +577,8 @@ class Forecaster:
             return Loss("link", (), WELL if policy in ("ignore", "freeze") else WRONG)
         with paused_gc():
             lost = ([name for name in self._members if name not in side] for side in sides)
-            fates, _ = self._service_outcomes(
-                (), merge_partitions([self._rehearse(each, quorate=False) for each in lost])
-            )
+            endings = [self._rehearse(each, self._durations, quorate=False) for each in lost]
+            fates, _ = self._service_outcomes(merge_partitions(endings), 0)
         return Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
 
     def _race(self, mend: Remedy) -> Loss:

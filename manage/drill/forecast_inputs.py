@@ -11,6 +11,7 @@ from contextlib import suppress
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.configuration import fencing_devices
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.attribute_names import base_name
@@ -37,6 +38,7 @@ from manage.status.controller_status import fencing_views
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.model import FencingView
 from pengine.working_set.cluster_model import Cluster
+from stonith.agent_metadata import FenceAgentMetadata, MetadataError, parse_metadata
 
 
 class Evidence(Struct, frozen=True):
@@ -65,6 +67,10 @@ class Evidence(Struct, frozen=True):
     """The longest msgwait of the SBD disks, or 0 if it is unknown."""
     failover: tuple[ServiceFailover, ...] = ()
     """The failover readiness that the health check has found on the nodes."""
+    acknowledgement_age_ms: int = 0
+    """See `Layout.acknowledgement_age_ms`."""
+    fence_agents: dict[str, FenceAgentMetadata] = {}
+    """The metadata of each fence agent that could be read."""
 
     def quorum_rules(self, voters: Collection[str]) -> Votes:
         """Return the quorum rules that apply now, without the votes of a quorum device that is not responding."""
@@ -108,6 +114,9 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
     found = Evidence(starts, checks, tuple(fencing_views(fencings)), messaging, messaging.deadtime_ms)
     with suppress(ClientError):
         found = with_disks(found, client.disks())
+    for name, agent in fence_agent_names(backend.parsed()).items():
+        with suppress(ClientError):
+            found = with_fence_agent(found, name, client.metadata(agent))
     if replication:
         found = with_readings(found, backend.parsed())
     return found if names_server() else with_ha_cf(found)
@@ -116,6 +125,21 @@ def gather(backend: Backend, *, replication: bool = True) -> Evidence:
 def with_disks(evidence: Evidence, disks: Disks | None) -> Evidence:
     """Return `evidence` with the msgwait of a member's SBD disks added."""
     return replace(evidence, msgwait_s=longest_wait(disks.sbd)) if disks and disks.sbd else evidence
+
+
+def fence_agent_names(document: Document) -> dict[str, str]:
+    """Return the full name of each configured fence agent, such as `stonith:fence_ipmilan`, by its type."""
+    return {each.type: f"stonith:{each.type}" for each in fencing_devices(document)}
+
+
+def with_fence_agent(evidence: Evidence, name: str, xml: bytes) -> Evidence:
+    """Return `evidence` with the metadata of a fence agent added, if the metadata is valid."""
+    try:
+        return replace(
+            evidence, fence_agents=evidence.fence_agents | {name: parse_metadata(xml.decode(errors="replace"))}
+        )
+    except MetadataError:
+        return evidence
 
 
 def with_readings(evidence: Evidence, document: Document) -> Evidence:
@@ -151,15 +175,19 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
         arbiter = config.arbiter.name if config.arbiter is not None else ""
         is_silent = status is not None and status.is_arbiter_silent
         deadtime_ms = evidence.deadtime_ms or config.deadtime
+        evidence = replace(evidence, acknowledgement_age_ms=config.keepalive)
         return replace(evidence, deadtime_ms=deadtime_ms, arbiter=arbiter, is_arbiter_silent=is_silent)
     if status is None:
         return evidence
     try:
         conf = parse(config_files.read_conf(other_corosync_conf() or config_files.CONF))
         votes = corosync_votes(conf, status.node_ids)
-        evidence = replace(evidence, quorum_device_ms=read_timeouts(conf).device_ms)
+        timeouts = read_timeouts(conf)
     except (OSError, BadConf):
         return evidence
+    evidence = replace(
+        evidence, quorum_device_ms=timeouts.device_ms, acknowledgement_age_ms=timeouts.acknowledgement_age_ms
+    )
     arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""
     evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
     try:

@@ -39,10 +39,12 @@ from crmd.messages import (
     FencingChecked,
     ListDivergences,
     Messaging,
+    Metadata,
     Outline,
     Output,
     QueryCib,
     ReadIncidents,
+    ReadMetadata,
     Subscribe,
 )
 from crmd.wire import MalformedClientMessage, decode_reply, encode
@@ -211,6 +213,11 @@ class ClusterFeed:
         """Return this node's SBD and DRBD status, or None if it is unavailable."""
         answer = await self._call(AskDisks)
         return answer if isinstance(answer, Disks) else None
+
+    async def metadata(self, agent: str) -> bytes:
+        """Return an agent's metadata XML on this node, or nothing if it is unavailable."""
+        answer = await self._call(lambda number: ReadMetadata(number, agent))
+        return answer.xml if isinstance(answer, Metadata) else b""
 
     async def _call(self, request: Callable[[int], ClientRequest]) -> _Answer:
         number = next(self._numbers)

@@ -6,17 +6,23 @@ from dataclasses import replace
 import pytest
 
 from cib.document import Document
+from cib.operations import apply_requests
 from crmd.incidents.operation_timings import Starts, Timed
 from crmd.messages import FencingChecked
+from crmd.recorded.fencer_adapter import devices_of
+from crmsh.levels.fencing.cluster_fence_test import describe_measurement
 from heartbeat.config.corosync_conf import parse
 from heartbeat.messages import NO_QUORUM, LinkStatus, Status
+from lab.simulator.fence_devices import METADATA
 from lab.simulator.scenario import GUEST
 from lab.simulator.scripted_cluster import Stage
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import Forecaster
-from manage.drill.forecast_inputs import Evidence
+from manage.drill.fencing_reset import measurement_of
+from manage.drill.forecast_inputs import Evidence, with_fence_agent
 from manage.drill.quorum import Votes, corosync_votes
 from stonith.messages import DeviceAnswer
+from stonith.power_off_times import PowerOffTimes, publish_request
 from tests.simulation.test_remote_nodes import REMOTES, running
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
 
@@ -94,6 +100,39 @@ def test_downtime_is_estimated_from_earlier_starts(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
     loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
     assert forecast_output.cells(loss, NOW)[1:5] == ("OK", "a to n2", "about 5 s", "2 h ago, in 3 s")
+
+
+def measured(document, target, took_ms):
+    """Return a copy of a CIB with a measured power-off time."""
+    (device,) = devices_of(document, concurrent=True).devices
+    copy = document.copy()
+    apply_requests(copy, [publish_request(target, PowerOffTimes().with_measurement(device, took_ms, 0))])
+    return copy
+
+
+def test_a_hang_takes_longer_than_a_power_loss_by_the_wait_for_the_lease(pair):
+    metadata = METADATA["fence_sim"].replace('default="20"', 'default="60"').encode()
+    seen = with_fence_agent(Evidence(deadtime_ms=12_000), "fence_sim", metadata)
+
+    def predicted(document):
+        forecaster = Forecaster(document, seen, NOW)
+        return forecaster.predict_node_loss("n1").fates[0].away_ms, forecaster.forecast().left_out[-1].split("add ")[1]
+
+    assert predicted(pair.copy()) == (pytest.approx(1700, abs=50), "84 s for n1 and 10 s for n2")
+    assert predicted(measured(pair, "n2", 1000)) == (pytest.approx(1700, abs=50), "26 s for n1 and 11 s for n2")
+
+
+@pytest.mark.parametrize(("arbiter", "condition"), [("", ""), ("third", " and third is unavailable")])
+def test_a_reset_reports_the_measurement_and_its_effect_on_the_peer(pair, arbiter, condition):
+    seen = Evidence(deadtime_ms=12_000, acknowledgement_age_ms=500, arbiter=arbiter)
+    document = measured(pair, "n2", 1000)
+    assert measurement_of(document, seen, "n1") is None
+    assert list(describe_measurement("n2", measurement_of(document, seen, "n2"))) == [
+        "measured: fence switches n2 off within 1.0 s",
+        f"if n1 hangs while it is the active node{condition}, n2 fences it after about 28 s "
+        "(46 s without a measurement)",
+        "to measure the fence device of n1 too, run on n2: crm cluster fence-test --reset n1",
+    ]
 
 
 def test_services_stay_down_if_their_node_has_no_fence_device(pair):

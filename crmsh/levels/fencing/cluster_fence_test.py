@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from msgspec.structs import replace
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
@@ -10,7 +12,7 @@ from crmsh.levels.framework.confirmations import can_prompt
 from ipc.text.formatting import align_columns
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.drill.failover_forecast import Fate
-from manage.drill.fencing_reset import plan_reset, require_safe, reset_node
+from manage.drill.fencing_reset import Measurement, plan_reset, require_safe, reset_node
 
 _HEAD = ("device", "tested from", "target", "result", "time")
 
@@ -59,6 +61,22 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
         session.warning(f"not expected to recover without {target}: {', '.join(down)}")
     else:
         session.out("the cluster has recovered the node's resources")
+    if result.measurement is not None:
+        session.out("\n".join(describe_measurement(target, result.measurement)))
+
+
+def describe_measurement(target: str, measured: Measurement) -> Iterator[str]:
+    """Yield the measured power-off times of a node, and their effect on the failover of its peer."""
+    peer = measured.peer
+    for device, took_ms in measured.power_off_ms.items():
+        yield f"measured: {device} switches {target} off within {took_ms / 1000:.1f} s"
+    condition = f" and {measured.arbiter} is unavailable" if measured.arbiter else ""
+    yield (
+        f"if {peer} hangs while it is the active node{condition}, {target} fences it after about "
+        f"{measured.wait_ms / 1000:.0f} s ({measured.unmeasured_wait_ms / 1000:.0f} s without a measurement)"
+    )
+    if not measured.is_peer_measured:
+        yield f"to measure the fence device of {peer} too, run on {target}: crm cluster fence-test --reset {peer}"
 
 
 def _step(fate: Fate) -> str:

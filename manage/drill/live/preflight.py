@@ -147,7 +147,7 @@ def _predict(document: Document, present: Forecaster, evidence: Evidence, mark: 
     A `move` or `stop` drill is simulated as a change of the CIB rather than as a node failure.
     """
     if mark.kind == "reset":
-        return present.predict_node_loss(mark.node), True
+        return present.predict_node_loss(mark.node, failure="reset"), True
     supposed = document.copy()
     if mark.kind == "stop":
         requests = [set_transient_attribute(node_id(document, mark.node), SHUTDOWN, str(mark.began))]

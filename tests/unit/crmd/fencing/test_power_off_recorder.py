@@ -6,7 +6,7 @@ from crmd.recorded.fencer_adapter import devices_of
 from lab.simulator.scripted_cluster import Stage
 from stonith.events import PowerOffMeasured
 from stonith.power_off_times import power_off_ms, published_times
-from tests.unit.crmd.stack import three, two
+from tests.unit.crmd.stack import option, three, two
 
 
 def device_of(cluster: Stage, node: str):
@@ -59,6 +59,17 @@ def test_either_node_publishes_a_measurement_without_a_new_configuration_or_tran
     version = cluster.controller("n1").document.version
     measure(cluster, "n1", "n2", 990)
     assert cluster.controller("n1").document.version == version
+
+
+def test_a_real_fencing_is_measured_without_interrupting_the_recovery():
+    cluster = two(stonith=True, options=option("stonith-action", "off"))
+    cluster.fence_ms = 1450
+    dc = cluster.acting_dc()
+    other = "n1" if dc == "n2" else "n2"
+    cluster.install(dc, lost=(other,))
+    cluster.run(120_000)
+    assert known(cluster, other) == [1500]
+    assert cluster.told("transition.aborted") == []
 
 
 def test_a_measurement_waits_for_a_dc():

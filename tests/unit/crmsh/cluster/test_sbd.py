@@ -342,7 +342,7 @@ def test_delays_of_version_1_cause_only_warnings_and_survive_other_changes(root:
     watch(root, "one")
     ran = run(automatic, "cluster health sbd")
     assert not ran.failed, ran.err
-    assert "prolong a failover from alpha, beta by up to 90 s" in ran.err
+    assert "prolong a failover from alpha, beta by up to 74 s" in ran.err
     assert "it is 44 s, so a crashed node that boots within 55 s can be reset a second time" in ran.err
     watch(root)
     assert configured_after(automatic, "sbd configure watchdog-timeout=10") >= RACE_DELAYS
@@ -374,11 +374,11 @@ def test_shortened_delays_still_favour_priorities(root: Path, automatic: Path, h
 
 
 def test_delays_follow_msgwait_and_node_count(root: Path, automatic: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "SBD_DELAY_START on alpha, beta should be set to 24" in run(automatic, "cluster health sbd").err
+    assert "SBD_DELAY_START on alpha, beta should be set to 35" in run(automatic, "cluster health sbd").err
     assert "fencing-timeout=124s" in configured_after(automatic, "sbd configure watchdog-timeout=50")
     assert "delay" not in automatic.read_text().replace(str(root), "")
-    assert 'SBD_DELAY_START="114"' in (root / "beta/default/sbd").read_text()
-    assert "TimeoutStartSec=136\n" in (root / "beta/default/delay.conf").read_text()
+    assert 'SBD_DELAY_START="125"' in (root / "beta/default/sbd").read_text()
+    assert "TimeoutStartSec=150\n" in (root / "beta/default/delay.conf").read_text()
     assert "fencing-timeout=64s" in configured_after(automatic, "sbd configure watchdog-timeout=5")
     set_delays_of_version_1(root)
     monkeypatch.setattr(timing, "read_layout", lambda _: Layout(4000, has_fence_race=False))
