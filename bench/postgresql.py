@@ -1,8 +1,8 @@
 """Measures the gap in PostgreSQL's writes during a switchover and after a power cut, compared with Patroni.
 
 Each product runs on three nodes, with synchronous replication and the defaults of its setup. Pacekeeper's gap is
-measured through its virtual IP, and includes fencing. Patroni's client tries all nodes in parallel, so its gap includes
-no delay of a proxy.
+measured through its virtual IP, and includes fencing with fence_ipmilan and simulated BMCs. Patroni's client tries all
+nodes in parallel, so its gap includes no delay of a proxy.
 """
 
 import argparse
@@ -21,6 +21,8 @@ from lab.namespaces.lab import Lab, boottime
 from lab.namespaces.node import LabError
 from lab.postgresql.clients import SYNCHRONOUS
 from lab.postgresql.cluster import Database, cluster, missing
+from lab.testbed.bmcs import LOGIN, simulated_bmcs
+from lab.testbed.bmcs import missing as missing_bmcs
 
 NODES = ("node1", "node2", "node3")
 PAUSE_S = 0.02
@@ -64,7 +66,7 @@ def main() -> int:
     status = 0
     for key in options.only or contestants:
         contestant = contestants[key]
-        if reason := missing() or (key != "ours" and patroni_cluster.missing()):
+        if reason := missing() or (missing_bmcs() if key == "ours" else patroni_cluster.missing()):
             print_line(f"skipped: {contestant.title}: {reason}")
             continue
         print_line(contestant.title if key == "ours" else f"{contestant.title} ({patroni_cluster.versions()})")
@@ -83,7 +85,7 @@ def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench.postgresql", description=__doc__)
     parser.add_argument("--switchovers", type=int, default=3, metavar="N")
     parser.add_argument("--power-cuts", type=int, default=2, metavar="N")
-    parser.add_argument("--fence-seconds", type=float, default=2.0, metavar="S", help="delay of the fence device")
+    parser.add_argument("--fence-seconds", type=float, default=1.0, metavar="S", help="time until a BMC cuts the power")
     parser.add_argument("--only", nargs="+", choices=("ours", "patroni", "shortest"))
     return parser.parse_args()
 
@@ -92,9 +94,14 @@ def _options() -> argparse.Namespace:
 def _pacekeeper(fence_s: float) -> Iterator[Product]:
     with (
         cluster(len(NODES), start_delay_s=BOOT_S, timeouts=PATIENT) as lab,
+        simulated_bmcs(lab) as bmcs,
         closing(Database(lab, PAUSE_S)) as database,
     ):
-        lab.fencing_delay_s = fence_s
+        for bmc in bmcs.values():
+            bmc.latency_s = fence_s
+        addresses = [f"{node}:ip={bmc.address}" for node, bmc in bmcs.items()]
+        lab[NODES[0]].run(["crm", "-F", "configure", "delete", "power"])
+        lab[NODES[0]].run(["crm", "-y", "cluster", "fence-setup", "fence_ipmilan", *LOGIN.split(), *addresses])
         database.create()
         yield database
 

@@ -4,20 +4,18 @@ import os
 import re
 import signal
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
 from lxml import etree
 
-from bench.downtime.products import GROUP, MONITOR_S, SERVER
+from bench.downtime.products import GROUP, MONITOR_S, SERVER, Hardware
 from bench.downtime.results import Outcome, Phases, phases_of_move, split_into_phases
 from bench.service import ADDRESS
 from lab.namespaces.node import LabError
 from lab.outage import AnswerGap, Kind, Recording, outage_after, outages_after
 from lab.probe import boottime_ms
-from lab.testbed.bmcs import Bmc
-from tests.lab.debian_site import Site
 
 _NODE_LOST = r"\[peer\.lost |Members left: "
 _NODE_FENCED = r"\[fence\.done |was terminated \(reboot\)"
@@ -36,13 +34,28 @@ _UNFINISHED = "//nodes/node[@unclean='true' or @pending='true'] | //fence_event[
 class Experiment:
     """A running cluster. The DC runs the service, which is the worst case for a failover."""
 
-    def __init__(self, site: Site, bmcs: Mapping[str, Bmc]) -> None:
-        self._site = site
-        self._bmcs = bmcs
-        self._nodes = list(bmcs)
+    def __init__(self, hardware: Hardware, before_fault: Callable[[Hardware], None] | None = None) -> None:
+        self._hardware = hardware
+        self._before_fault = before_fault
+        self._site = hardware.site
+        self._bmcs = hardware.bmcs
+        self._nodes = list(hardware.bmcs)
 
     def power_cut(self, position: float) -> Phases:
         return self._lose_node(self._site.power_cut, position)
+
+    def power_loss(self, position: float, *, opens_relay: bool) -> Phases:
+        """Cut the power of a node and its BMC, so that only the PDU can confirm the fencing."""
+        pdu = self._hardware.pdu
+        assert pdu is not None
+        node, start, phases = self._fail_over(partial(pdu.cut_power, opens_relay=opens_relay), position)
+        self._site.wait("the outlet is on again", lambda: pdu.actions(node, start / 1000) and pdu.is_on(node))
+        if switched := [name for name in self._others(node) if pdu.actions(name, start / 1000)]:
+            raise LabError(f"the cluster also fenced {', '.join(switched)}")
+        self._check_reboots(start, expected=set())
+        self._bmcs[node].start()
+        self._site.boot(node)
+        return phases
 
     def hang(self, position: float) -> Phases:
         """Silence a node that still has power, as a kernel lockup does."""
@@ -157,19 +170,24 @@ class Experiment:
         return {pid for pid, command in processes if command and command[0].startswith("nginx:")}
 
     def _lose_node(self, fault: Callable[[str], None], position: float) -> Phases:
+        node, start, phases = self._fail_over(fault, position)
+        self._check_reboots(start, expected={node})
+        self._site.boot(node)
+        return phases
+
+    def _fail_over(self, fault: Callable[[str], None], position: float) -> tuple[str, int, Phases]:
+        """Call `fault` with the active node. Return that node, the time of the fault and the phases of the failover."""
         with self._serving(position) as (node, client):
             start = boottime_ms()
             fault(node)
             page, address = self._outage(client, "page", start), self._outage(client, "address", start)
-        self._check_reboots(start, expected={node})
         ends = {
             "detection": self._logged_at(self._others(node), _NODE_LOST, start),
             "fencing": self._logged_at(self._others(node), _NODE_FENCED, start),
             "virtual IP": address.first_good,
             "nginx": page.first_good,
         }
-        self._site.boot(node)
-        return split_into_phases(page, ends)
+        return node, start, split_into_phases(page, ends)
 
     def prepare(self) -> str:
         """Wait for all nodes, move the service to the DC, and return the DC's name."""
@@ -187,6 +205,8 @@ class Experiment:
     def _serving(self, position: float | None = None) -> Iterator[tuple[str, Recording]]:
         """Yield the active node and a client. With `position`, wait for that fraction of a monitor interval."""
         site, node = self._site, self.prepare()
+        if self._before_fault is not None:
+            self._before_fault(self._hardware)
         with site.client(ADDRESS, closed_port=_CLOSED_PORT) as client:
             site.do(f"crm_resource --refresh -r {SERVER}")  # Clears the fail count and restarts the monitor.
             due = time.monotonic() + (position or 0) * MONITOR_S
@@ -227,8 +247,13 @@ class Experiment:
         return round((min(times) - offset_s) * 1000)
 
 
-FAULTS = {
+PDU_FAULTS = {
+    "pulled-cord": partial(Experiment.power_loss, opens_relay=False),
+    "outlet-off": partial(Experiment.power_loss, opens_relay=True),
+}
+FAULTS: dict[str, Callable[[Experiment, float], Phases]] = {
     "power-cut": Experiment.power_cut,
+    **PDU_FAULTS,
     "hang": Experiment.hang,
     "kill": Experiment.kill_service,
     "move": Experiment.move,

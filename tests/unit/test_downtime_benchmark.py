@@ -6,7 +6,9 @@ from unittest.mock import MagicMock
 import pytest
 
 from bench.downtime import faults
+from bench.downtime.products import PRODUCTS, Hardware
 from bench.downtime.results import Outcome, recovery_table, tolerance_table
+from bench.downtime.rows import ROWS, Cluster, faults_by_cluster
 from lab.outage import Sample, outages_after
 
 
@@ -26,7 +28,8 @@ def samples(kind, results):
 def test_move_is_measured_even_if_it_falls_between_two_samples(monkeypatch, page, address, expected):
     site = MagicMock(wait=lambda what, holds: holds() or pytest.fail(f"timed out: {what}"))
     client = MagicMock(samples=lambda: samples("page", page) + samples("address", address))
-    experiment = faults.Experiment(site, dict.fromkeys(("node1", "node2"), MagicMock(actions=lambda since_s: [])))
+    bmcs = dict.fromkeys(("node1", "node2"), MagicMock(actions=lambda since_s: []))
+    experiment = faults.Experiment(Hardware(site, bmcs, None, ""))
     monkeypatch.setattr(experiment, "_serving", lambda position: nullcontext(("node1", client)))
     monkeypatch.setattr(faults, "boottime_ms", lambda: 0)
     assert experiment.move(0.5) == expected
@@ -49,3 +52,18 @@ def test_tolerance_table_reports_resets_and_a_service_that_stays_down():
     table = tolerance_table("switch", [2, 7.5], {"a": [harmless, fatal], "b": [harmless]})
     rows = [" ".join(line.split()) for line in table.splitlines()]
     assert rows == ["switch a b", "2 s 2.0 s 2.0 s", "7.5 s stays down, 2 resets, 2 left off -"]
+
+
+def test_rows_share_a_cluster_unless_they_need_a_pdu():
+    rows = (ROWS[name] for name in ("hang-measured", "hang-unmeasured", "cord-pair", "outlet-pair"))
+    assert faults_by_cluster(rows) == {
+        Cluster("pacekeeper-measured", 2, has_pdu=False): ["hang"],
+        Cluster("pacekeeper", 2, has_pdu=False): ["hang"],
+        Cluster("pacemaker", 2, has_pdu=False): ["hang"],
+        Cluster("pacekeeper", 2, has_pdu=True): ["pulled-cord", "outlet-off"],
+        Cluster("pacemaker", 2, has_pdu=True): ["pulled-cord", "outlet-off"],
+    }
+
+
+def test_each_row_names_a_known_fault_and_known_products():
+    assert all(row.fault in faults.FAULTS and PRODUCTS.keys() >= set(row.products) for row in ROWS.values())
