@@ -34,6 +34,7 @@ from crmd.dc.draining_nodes import blocks_scheduling
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
+from crmd.dc.hold_records import InheritedHolders
 from crmd.dc.join import JOIN_TIMER, Join
 from crmd.dc.node_admission import GATE_TIMER
 from crmd.dc.operations_of_previous_dc import FOREIGN_TIMER
@@ -99,6 +100,7 @@ class EarlierTerms(Struct, frozen=True):
     term: Term = NO_TERM
     known: dict[str, Member] = {}
     """The members whose state was recorded in that term."""
+    holders: InheritedHolders = InheritedHolders()
 
 
 class DcTerm:
@@ -167,6 +169,8 @@ class DcTerm:
         text = f"{self._me} is DC (membership {term.view}, election round {term.round})"
         self._outbox.note("notice", "dc.elected", text, dc=self._me)
         known = self._before.known if continuing else {}
+        if continuing:
+            self.coordinator.execution.holds.inherit(self._before.holders)
         own = (
             follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._incarnation else None
         )
@@ -209,7 +213,8 @@ class DcTerm:
         """End this node's term as DC, and return the state to keep in case it is elected again."""
         dc = self.coordinator
         self._refuse_fencings(dc)
-        return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term())
+        holders = dc.execution.holds.for_next_term(dc.recorded_members())
+        return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term(), holders)
 
     def _refuse_fencings(self, dc: Coordinator) -> None:
         """Reject the queued client fencing requests when this node stops being the DC.

@@ -27,7 +27,10 @@ MAY_ARRIVE_FROM = "CRM_meta_may_arrive_from"
 The result is recorded with a `migrate_source` but no `migrate_target`.
 """
 FREES_RESOURCES = "CRM_meta_frees_resources"
-"""Marks the fencing of a node in maintenance. Only the next scheduler run can recover the node's resources."""
+"""Marks a fencing that the rest of the graph does not fully account for, so the scheduler must run again after it.
+
+Either the node is in maintenance, or some resources are restricted to their holders until the fencing has succeeded.
+"""
 BUNDLE_PART = "CRM_meta_bundle"
 """The attribute that gives the bundle id in operations of a bundle's containers, addresses and connections."""
 BUNDLE_HOST = "CRM_meta_bundle_host"
@@ -97,6 +100,8 @@ class Action(msgspec.Struct, array_like=True):
     """Whether this action ends a live migration or determines its outcome, so that the scheduler must run again."""
     precedes_fencing: bool = False
     """Whether the resource's `requires` option lets it become active before a lost node is fenced."""
+    held_against: tuple[str, ...] = ()
+    """For a restart in place: the lost remote, guest and bundle nodes whose fencing it need not wait for."""
 
 
 class Synapse(msgspec.Struct, array_like=True):

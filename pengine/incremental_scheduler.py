@@ -22,6 +22,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from copy import copy
 
+from msgspec.structs import replace
+
 from cib.values.attribute_names import base_name
 from pengine.document.cluster_state import ClusterState, NodeStatus
 from pengine.incremental.idle_resource_cache import (
@@ -274,7 +276,7 @@ def _without(status: NodeStatus, asleep: set[str]) -> NodeStatus:
         for history in status.resources
         if history.id not in asleep and (":" not in history.id or base_name(history.id) not in asleep)
     )
-    return NodeStatus(status.id, status.name, status.attributes, status.transient, status.utilization, resources)
+    return replace(status, resources=resources)
 
 
 def _departures(

@@ -26,11 +26,12 @@ from pengine.placement.assignment import add_internal_colocations, assign_resour
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
 from pengine.placement.non_preemption import recheck_vacated_nodes, reserve_occupied_nodes
+from pengine.placement.restart_in_place import restrict_to_holders
 from pengine.placement.surplus_clone_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
 from pengine.status.cluster import read_cluster
 from pengine.transition.configuration_changes import check_configuration_changes, schedule_removed_cleanups
-from pengine.transition.fencing import schedule_fencing_and_shutdowns
+from pengine.transition.fencing import schedule_fencing_and_shutdowns, skip_lost_instances
 from pengine.transition.graph_builder import build_graph
 from pengine.transition.implicit_orderings import (
     add_anticolocation_orderings,
@@ -153,6 +154,7 @@ def _run_stages(cluster: Cluster, *, complete: bool) -> None:
     check_configuration_changes(cluster)
     _note_missing_fencing(cluster)
     reserved = reserve_occupied_nodes(cluster)
+    restrict_to_holders(cluster)
     assign_resources(cluster)
     recheck_vacated_nodes(cluster, reserved)
     if any(resource.kind == BUNDLE for resource in cluster.resources):
@@ -162,9 +164,9 @@ def _run_stages(cluster: Cluster, *, complete: bool) -> None:
     if later:
         mark_settled(cluster)
         insert_internal_orderings(cluster, requests)
+    skip_lost_instances(cluster)
     for resource in cluster.resources:
-        if not resource.work.settled:
-            create_actions(cluster, resource)
+        create_actions(cluster, resource)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)
     block_replacements(cluster)

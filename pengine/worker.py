@@ -26,6 +26,7 @@ from pengine.in_flight_action_filter import without_in_flight_conflicts
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import finish
 from pengine.status.cluster import blocked_in, read_cluster, suspended_in
+from pengine.transition.fencing import with_holds
 from pengine.transition.migration_announcements import (
     with_announcements,
     with_migration_sources,
@@ -165,6 +166,7 @@ class Worker:
         )
         graph = with_migration_sources(with_possible_arrivals(graph, outcome.cluster), outcome.cluster)
         graph = with_unprobed_hosts(with_resolving_actions(graph, outcome.cluster), outcome.cluster)
+        graph = with_holds(graph, outcome.cluster)
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans), outcome.cluster.topics)
 
     def _report_services(self, now: int) -> wire.Seen:

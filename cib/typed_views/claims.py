@@ -17,6 +17,9 @@ SAVED_PATH = f"/cib/configuration/crm_config/cluster_property_set[@id='{SAVED_SE
 SAVED_PREFIX = "pacekeeper-claim-"
 """The name prefix of the properties in `SAVED_SET`."""
 
+HOLDS_PATH = "status/node_state/lrm/holds"
+"""The records of the restarts that need not wait for a lost node's fencing. See docs/design/transitions.md."""
+
 LEFT = "left"
 """A value of `Claim.saved`: the node left the cluster with the resource still running."""
 UNREACHABLE = "unreachable"
@@ -113,6 +116,8 @@ def records_of(document: Document, primitives: set[str]) -> Iterator[Element]:
         stored = _stored_in(document.find(path))
         yield from (element for element, claim in stored if {claim.primitive, claim.launcher} & primitives)
     yield from (each for each in document.root.iterfind("status/claims/suspended/*") if each.get("name") in primitives)
+    holds = document.root.iterfind(f"{HOLDS_PATH}/hold")
+    yield from (each for each in holds if not primitives.isdisjoint(map(base_name, each.get("started", "").split())))
 
 
 def _stored_in(parent: Element | None) -> Iterator[tuple[Element, Claim]]:

@@ -83,6 +83,27 @@ def after_report(claim: Claim | None, node: str, state: ResourceState, *, is_act
     return claim
 
 
+def proven_hold(state: ResourceState, view: int) -> bool | None:
+    """Return whether an executor's history alone proves a hold on the promoted role, or None if it proves no hold.
+
+    A DC must have requested the start. Only a DC of the current `view` may have requested a later stop or demotion.
+    """
+    singles = (each for each in state.history if not each.operation.interval_ms)
+    promoted: bool | None = None
+    for result in sorted(singles, key=lambda each: each.call_id):
+        action, stamp = result.operation.action, None if result.outdated else result.stamp
+        is_recent = stamp is not None and stamp.view == view
+        if action == "start" and stamp is not None:
+            promoted = False
+        elif promoted is None or action in NOT_KEPT or action in RELOADS:
+            continue
+        elif action in ("promote", "demote"):
+            promoted = stamp is not None if action == "promote" else promoted and is_recent
+        elif action != "stop" or not is_recent:
+            promoted = None
+    return None if state.unknown else promoted
+
+
 def _is_skipped_probe(result: Finished) -> bool:
     return result.status is OperationStatus.NO_SECRETS and is_probe(result.operation)
 

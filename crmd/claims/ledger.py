@@ -10,11 +10,21 @@ from msgspec.structs import replace
 from cib.typed_views.claims import LEFT, Claim, ClaimKey, claims, ledger_element
 from crmd.claims import evidence
 from crmd.claims.from_histories import claims_in_histories
+from crmd.claims.holders import LastHolders
 from crmd.claims.identity import ConfiguredObjects, identity_of, with_unknown_parameters
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.remote_node_states import state_of
 from lrmd.action_types import is_probe
-from lrmd.messages import AgentName, AgentTraits, Finished, Operation, OperationStatus, ResourceTable, outer_name
+from lrmd.messages import (
+    AgentName,
+    AgentTraits,
+    Finished,
+    Operation,
+    OperationStatus,
+    ResourceState,
+    ResourceTable,
+    outer_name,
+)
 
 _Index = defaultdict[str, dict[ClaimKey, Claim]]
 
@@ -40,17 +50,22 @@ class Ledger:
         self._first_starts: dict[ClaimKey, str] = {}
         """The transition keys of the unanswered starts that created their claims."""
         self.changed: dict[ClaimKey, None] = {}
+        self.holders = LastHolders(self.get)
+        self.was_missing = False
+        """Whether the CIB had no ledger when this term began, as after the restart of all controllers."""
 
     def load(self) -> None:
         """Read the previous DC's claims from the CIB, or derive them if the CIB has no ledger."""
         document = self._cib.document
-        if ledger_element(document) is None:
+        self.was_missing = ledger_element(document) is None
+        if self.was_missing:
             for claim in claims_in_histories(document):
                 if evidence.needs_claims(AgentName(claim.standard, claim.provider, claim.type)):
                     self.put(with_unknown_parameters(claim))
         for claim in claims(document):
             self._store(claim.key, claim)
         self.changed.clear()
+        self.holders.clear()  # The previous DC may have moved these resources since its last patch.
 
     # Queries
 
@@ -139,6 +154,8 @@ class Ledger:
             claim = evidence.after_report(self.get(node, name), node, state, is_active=is_active)
             if claim is not None and evidence.needs_claims(state.agent):
                 found[claim.key] = claim
+            elif is_active and evidence.needs_claims(state.agent):
+                self._note_crashed(node, state)
         for claim in self.on_node(node):
             self.unanswered.pop(claim.key, None)
             if claim.key not in found:
@@ -147,9 +164,16 @@ class Ledger:
             self.put(replace(claim, saved=""))
         self._newest_calls[node] = newest
 
+    def _note_crashed(self, node: str, state: ResourceState) -> None:
+        """Record a node as the holder of a resource that a monitor has found dead, and that no DC has stopped yet."""
+        singles = tuple(each for each in state.history if not each.operation.interval_ms)
+        if claim := evidence.after_report(None, node, replace(state, history=singles), is_active=True):
+            self.holders.claimed(claim)
+
     def node_down(self, node: str, *, is_certain: bool = True) -> None:
         """Release a node's claims. If the node is only assumed to be down, keep those that it left running."""
         self._newest_calls.pop(node, None)
+        self.holders.node_down(node)
         for claim in self.on_node(node):
             if is_certain or claim.saved != LEFT:
                 self.release(claim.key)
@@ -176,6 +200,7 @@ class Ledger:
         elif claim.parameters and claim.identity:
             claim = replace(claim, shared=self._share(claim))
         self._store(claim.key, claim)
+        self.holders.claimed(claim)
 
     def _share(self, claim: Claim) -> bool:
         """Return whether other configured resources are active with a claim's identity, and mark them as shared."""

@@ -8,7 +8,7 @@ Four rules make this safe:
 4. No action starts if it conflicts with a claim, and its own claim is written first (`crmd.claims`).
 
 The DC waits for quick operations. During a slow operation it schedules only the unrelated resources, and it runs the
-scheduler again when the operation finishes.
+scheduler again when the operation finishes. It does not wait for the fencing of a lost node.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from crmd.dc.blocked_actions import BlockedActions
 from crmd.dc.claim_upkeep import ClaimUpkeep
 from crmd.dc.fencing_requests import FENCE_RETRY_TIMER, FencingRequests
 from crmd.dc.fencing_status import ClusterFencingStatus
+from crmd.dc.hold_records import HoldRecords
 from crmd.dc.in_flight_load import Load
 from crmd.dc.join import Join
 from crmd.dc.operations_of_previous_dc import InheritedOperations
@@ -79,7 +80,7 @@ from ipc.status_notices import Notices
 from ipc.time_units import Milliseconds
 from lrmd.action_types import RELOAD_SERVICE
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
-from pengine.graph import CRM_EVENT, PSEUDO_EVENT, START_RETRY, Action, Busy, Graph
+from pengine.graph import CRM_EVENT, FREES_RESOURCES, PSEUDO_EVENT, START_RETRY, Action, Busy, Graph
 
 PATIENCE_TIMER = Timer(TimerOwner.DC, "patience")
 PATIENCE_MS = 500
@@ -146,6 +147,9 @@ class Execution:
         self.start_states = StartStates(outbox, cib, routes)
         self._gate = Gate(ledger, cib, routes.accepts_requests)
         self.claims = ClaimUpkeep(outbox, me, cib, join, routes, ledger)
+        self.holds = HoldRecords(outbox, cib, join, routes, ledger, self.claims)
+        self._reviewed_wait = 0
+        """The last transition that was checked for a follow-up while only its fencing remained."""
         self.reprobing = Reprobing(outbox, cib, routes, ledger, self.claims, self.stamp)
         self.probe_retries = ProbeRetries(outbox, cib, ledger, self.reprobing)
         self.blocked = BlockedActions(outbox, cib, routes, ledger, self.reprobing)
@@ -411,6 +415,7 @@ class Execution:
             if self._runs_on(node, host):
                 if (own := part.table(table)) is not None:
                     self.ledger.reported(node, own)
+                    self.holds.reported(node, own, self._term.view)
                 self.results.missed(node, tuple(part.results), own)
                 for operation in part.in_flight:
                     self.ledger.requested(node, operation)
@@ -796,12 +801,44 @@ class Execution:
         end(action.id, now)
         self._process_effects(now)
 
+    def detach_fencings(self, now: Milliseconds, *, is_run_due: bool) -> None:
+        """End a transition's wait for the fencing of lost nodes, if the scheduler has to run again.
+
+        The fencing itself continues. The next transition takes the request over, and waits for the same result.
+        """
+        transition = self._transition
+        if transition is None or transition.over or not self.fencings.targets:
+            return
+        in_flight = transition.in_flight
+        fencings = [each for each in in_flight if self._fences_lost_node(each)]
+        if fencings and not transition.aborted and len(fencings) == len(in_flight):
+            is_reviewed, self._reviewed_wait = self._reviewed_wait == transition.number, transition.number
+            if is_run_due or self._recompute or (not is_reviewed and _needs_run_before_fencing(transition, fencings)):
+                self.abort("other resources must be scheduled before the fencing has finished", now)
+        for action in fencings if transition.aborted else ():
+            self.end(action, now, done=False)
+
+    def _fences_lost_node(self, action: Action) -> bool:
+        node = action.node_name or ""
+        is_fencing = action.task == "stonith" and meta(action, "stonith_action") != "on"
+        return is_fencing and self._join.find(node) is None and not self.routes.accepts_requests(node)
+
     def _drop_waiting_fencing(self, action: Action, now: Milliseconds) -> None:
         """Fail a fencing action that is only waiting for a retry, so that it does not delay an abort."""
         is_fencing = action.task == "stonith" and action.kind == CRM_EVENT
         if is_fencing and not self.fencings.is_in_progress(self.number, action):
             self._outbox.cancel(FENCE_RETRY_TIMER.of(self.number, action.id))
             self.end(action, now, done=False)
+
+
+def _needs_run_before_fencing(transition: Transition, fencings: list[Action]) -> bool:
+    """Return whether the finished part of a transition calls for a scheduler run, while only `fencings` remain."""
+    actions = (each for synapse in transition.graph.synapses for each in synapse.actions if each.kind == RSC_OP)
+    done = {each.task for each in actions if transition.progress(each.id) is Progress.CONFIRMED}
+    is_restricted = any(FREES_RESOURCES in (each.attributes or {}) for each in fencings)
+    return bool(done) and (
+        (is_restricted and not done.isdisjoint(("start", "promote"))) or _needs_follow_up(transition)
+    )
 
 
 def _needs_follow_up(transition: Transition) -> bool:

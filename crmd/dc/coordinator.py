@@ -449,6 +449,7 @@ class Coordinator:
             self.execution.abort("the wait for other nodes has ended", now)
         self.execution.check_excluded_resources(now)
         self.remotes.check_watched(now)
+        self.execution.detach_fencings(now, is_run_due=bool(self._dirty))
         self._dirty = max(self._dirty, self.execution.take_recompute())
         match state:
             case State.INTEGRATION:
@@ -593,6 +594,8 @@ class Coordinator:
             if self._held_until != self.remotes.joins.wait_until:
                 self._held_until = self.remotes.joins.wait_until
                 self._outbox.timer(HOLD_TIMER, self._held_until)
+            return
+        if self.execution.holds.review(self.execution.fencings.targets):
             return
         repetition = self.execution.repetition
         holds = () if self.must_stop else (self._hold, self._transition_delay())

@@ -114,13 +114,21 @@ class FencingRequests:
     # Requests
 
     def fire(self, action: Action, now: Milliseconds) -> None:
-        """Request a node's fencing, either now or when the backoff from its last failure ends."""
+        """Request a node's fencing, either now or when the backoff from its last failure ends.
+
+        If an earlier transition's request is still outstanding, the action waits for that request instead.
+        """
         target, transition = action.node_name or "", self._transitions.number
+        kind = _FENCE_ACTIONS.get(meta(action, "stonith_action", "reboot"), "reboot")
+        for entry in self._requests.values():
+            if entry.target == target and "on" not in (kind, entry.action):
+                entry.transition = transition
+                entry.action_id = action.id
+                return
         wait_until = self._not_before.get(target, Milliseconds(0))
         if wait_until > now:
             self._outbox.timer(FENCE_RETRY_TIMER.of(transition, action.id), wait_until)
             return
-        kind = _FENCE_ACTIONS.get(meta(action, "stonith_action", "reboot"), "reboot")
         self._last += 1
         by = self._resets.by_another(target, self._me) if kind != "on" else ""
         self._requests[self._last] = _Fencing(target, kind, transition, action.id, elsewhere=bool(by))
@@ -160,6 +168,12 @@ class FencingRequests:
     def retry_ms(self) -> int:
         """How soon after an unfinished transition the scheduler must run to retry a failed fencing, or 0."""
         return FENCE_BACKOFF_MAX_MS if self._failures and self._keeps_trying else 0
+
+    @property
+    def targets(self) -> list[str]:
+        """The nodes whose fencing has been requested and has not succeeded yet."""
+        requested = (entry.target for entry in self._requests.values() if entry.action != "on")
+        return list(dict.fromkeys((*requested, *self._failures)))
 
     def is_in_progress(self, transition: int, action: Action) -> bool:
         """Return whether a fencer is working on this action, as opposed to the action waiting for a retry."""
@@ -274,17 +288,18 @@ class FencingRequests:
         for identity, entry in list(self._requests.items()):
             if entry.target != purpose.target or entry.action == "on":
                 continue
-            del self._requests[identity]
             if ok:
                 self._confirm(entry, now)
             else:
                 self._failed(entry, "the CIB could not be written", now)
+            del self._requests[identity]
 
     def _confirm(self, entry: _Fencing, now: Milliseconds) -> None:
-        if action := self._transitions.in_flight(entry.transition, entry.action_id):
-            self._transitions.end(action, now, done=True)
+        action = self._transitions.in_flight(entry.transition, entry.action_id)
         if action is None or FREES_RESOURCES in (action.attributes or {}):
             self._transitions.abort(f"{entry.target} was fenced", now)
+        if action is not None:
+            self._transitions.end(action, now, done=True)
 
     def _failed(self, entry: _Fencing, reason: str, now: Milliseconds) -> None:
         """Log a failed fencing attempt and schedule a retry with exponential backoff.
@@ -313,5 +328,5 @@ class FencingRequests:
         )
         if action := self._transitions.in_flight(entry.transition, entry.action_id):
             self._transitions.end(action, now, done=False)
-            if again:
-                self._transitions.abort(f"fencing of {entry.target} failed", now)
+        if again and entry.transition:
+            self._transitions.abort(f"fencing of {entry.target} failed", now)

@@ -83,6 +83,7 @@ _OBSTACLES = {
         "it is locked to {subject}, which was shut down cleanly (shutdown-lock)",
         "Start {subject}, or release the lock [crm resource refresh|{id}|{subject}]",
     ),
+    "awaits-fencing": ("it may start on {node} only after the lost node has been fenced", ""),
     "exclusive-discovery": (
         "a location constraint with resource-discovery=exclusive allows only other nodes",
         "Add {node} to those constraints",
@@ -275,6 +276,7 @@ _CAUSES = {
     "promotion-negative": ("its agent has set no promotion score on {node} (master-{subject})", _AGENT_DECIDES),
     "promotion-lower": ("its promotion score is {detail}, and {subject} is promoted", ""),
     "promotion-none": ("the scheduler did not select it (promotion score {detail})", ""),
+    "promotion-awaits-fencing": ("it may be promoted on {node} only after the lost node has been fenced", ""),
     "promotion-max": ("promoted-max of {subject} is 0", ""),
     "promotion-unmanaged": ("the cluster does not manage it at present", ""),
     "promotion-target-role": ("its target-role is Unpromoted", "Allow the promotion [crm resource promote|{subject}]"),
@@ -319,6 +321,7 @@ _CONTRIBUTIONS = {
     "clone-max": "clone {constraint}: all its instances are placed",
     "ticket": "ticket constraint {constraint}",
     "shutdown-lock": "locked to {constraint}",
+    "awaits-fencing": "no move before the lost node is fenced",
     "target-role": "target-role is Stopped",
     "utilization": "not enough free capacity",
     "exclusive-discovery": "resource-discovery=exclusive elsewhere",
@@ -356,6 +359,7 @@ _ACTIONS = {
 
 _RELATIONS = {
     "after-fencing": "that node's resources cannot start elsewhere until it is fenced",
+    "stop-after-fencing": "the service could not be started again before that node is fenced",
     "after-enough": "{constraint} requires a minimum number of the preceding actions to complete first",
     "after-load": "capacity must be freed first",
     "after-point": "",

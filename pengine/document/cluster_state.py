@@ -187,6 +187,16 @@ def _found_nothing(entry: HistoryEntry) -> bool:
     )
 
 
+class Holds(msgspec.Struct, frozen=True):
+    """The starts and promotions that need not wait for the fencing of a lost node, each as (resource, node)."""
+
+    started: frozenset[tuple[str, str]] = frozenset()
+    promoted: frozenset[tuple[str, str]] = frozenset()
+
+
+NO_HOLDS = Holds()
+
+
 class NodeStatus(msgspec.Struct):
     """A parsed `node_state` element: membership, transient attributes and operation histories."""
 
@@ -196,6 +206,7 @@ class NodeStatus(msgspec.Struct):
     transient: NameValueBlock
     utilization: NameValueBlock
     resources: tuple[ResourceHistory, ...]
+    holds: Holds = NO_HOLDS
 
 
 class TicketStatus(msgspec.Struct):

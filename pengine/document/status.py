@@ -6,7 +6,15 @@ from collections.abc import Callable
 
 from cib.values.scalars import is_true
 from cib.values.xml_element_interface import Element
-from pengine.document.cluster_state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
+from pengine.document.cluster_state import (
+    EMPTY_BLOCK,
+    NO_HOLDS,
+    Holds,
+    NameValueBlock,
+    NodeStatus,
+    ResourceHistory,
+    TicketStatus,
+)
 from pengine.document.nvset_parser import SetReader, attributes_of
 from pengine.document.operation_history import read_history
 from pengine.document.parse_cache import ElementChanges, cached_reader
@@ -46,6 +54,7 @@ class StatusSectionReader:
     def _read_node_state(self, element: Element) -> NodeStatus:
         transient: list[Element] = []
         resources: list[ResourceHistory] = []
+        holds = NO_HOLDS
         for child in element:
             if child.tag == "transient_attributes":
                 transient.append(child)
@@ -53,6 +62,8 @@ class StatusSectionReader:
                 for listing in child:
                     if listing.tag == "lrm_resources":
                         resources += [self._histories(item) for item in listing if item.tag == "lrm_resource"]
+                    elif listing.tag == "holds":
+                        holds = Holds(_held(listing, "started"), _held(listing, "promoted"))
         if not transient:
             attributes, utilization = _NO_BLOCKS
         elif len(transient) == 1:
@@ -67,6 +78,7 @@ class StatusSectionReader:
             transient=attributes,
             utilization=utilization,
             resources=tuple(resources),
+            holds=holds,
         )
 
     def _read_transient(self, element: Element) -> tuple[NameValueBlock, NameValueBlock]:
@@ -74,6 +86,10 @@ class StatusSectionReader:
 
     def _blocks(self, items: list[Element]) -> tuple[NameValueBlock, NameValueBlock]:
         return self._sets.block(items, "instance_attributes"), self._sets.block(items, "utilization")
+
+
+def _held(holds: Element, role: str) -> frozenset[tuple[str, str]]:
+    return frozenset((name, each.get("node") or "") for each in holds for name in (each.get(role) or "").split())
 
 
 def _read_tickets(section: Element) -> tuple[TicketStatus, ...]:

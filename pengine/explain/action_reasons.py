@@ -7,6 +7,7 @@ from pengine.constants import (
     IF_REQUIRED_ON_SAME_NODE,
     IN_GRAPH,
     OPTIONAL,
+    ORDERED,
     PROMOTED,
     PSEUDO,
     REASON_DEFINITION_CHANGE,
@@ -235,7 +236,8 @@ def _wait(cluster: Cluster, action: Action, first: Action, marks: int) -> Action
 
 def _relation(cluster: Cluster, action: Action, first: Action, marks: int) -> Reason:
     if first.task == "stonith":
-        return Reason("after-fencing")
+        is_postponed = action.task in ("stop", "demote", "notify", "cancel") and marks == ORDERED
+        return Reason("stop-after-fencing" if is_postponed and not action.flags & PSEUDO else "after-fencing")
     resource, other = action.resource, first.resource
     if other is None:
         if "one-or-more:" in first.key:

@@ -13,7 +13,7 @@ from pengine.explain.explanation_types import Reason
 from pengine.placement.bundle_promotion import promotable_replica
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.locations import replica_score
-from pengine.placement.promotion import promotion_score
+from pengine.placement.promotion import promotion_awaits_fencing, promotion_score
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
 _BY_PRIORITY = ("promotion-banned", "promotion-negative", "promotion-lower", "promotion-none")
@@ -58,6 +58,8 @@ def promotion_reason(cluster: Cluster, primitive: Resource) -> Reason | None:
         return Reason("promotion-max", clone.outermost().id)
     if instance.placement.promotion_priority < 0:
         return _why_negative(cluster, primitive, instance, node)
+    if outcome.kind == "promotion-none" and promotion_awaits_fencing(cluster, instance, node):
+        return Reason("promotion-awaits-fencing", node=node.name)
     return outcome
 
 

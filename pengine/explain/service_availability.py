@@ -28,6 +28,7 @@ from pengine.status.cluster import for_display
 from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failure
 from pengine.status.resource_state import is_multiply_active
 from pengine.status.retryable_failures import recorded_name
+from pengine.transition.stops_after_fencing import actions_after, device_fencings
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
 from pengine.working_set.constraint_types import FailedOperation, StartRetry
 from pengine.working_set.nodes import is_connecting
@@ -417,6 +418,7 @@ class _RecoveryForecast:
         self._cluster = cluster
         self._tops = {top.id: top for top in cluster.resources}
         self._reached = _reachable_actions(graph)
+        self._after_fencing = actions_after(graph.synapses, device_fencings(cluster))
         self._unclean = tuple(node.name for node in cluster.nodes if node.unclean and cluster.options.fencing_enabled)
 
     def refine(self, service: Service) -> Service:
@@ -437,7 +439,7 @@ class _RecoveryForecast:
         coming = [next(filter(None, map(self._recovery_action, instances)), None) for instances in missing]
         absent = [each for instances in missing for each in instances]
         lost = _unique(node.name for each in absent for node in each.found.running_on if node.name in self._unclean)
-        if lost or (self._unclean and all(coming) and any(each.needs_fencing for each in absent)):
+        if self._awaits_fencing(absent, coming, has_lost_part=bool(lost)):
             awaited = lost or self._unclean
             text = f"{'is considered' if lost else 'is'} down and is waiting for the fencing of {_listed(awaited)}"
             return replace(service, state="waits", text=text, awaited=awaited)
@@ -465,6 +467,15 @@ class _RecoveryForecast:
             # Each retry overwrites the history entries that show when the outage began.
             return replace(service, text=f"is down ({retry.text})", since=0)
         return replace(service, text=self._lasting_outage(absent, needed, has_failed=bool(service.cause)))
+
+    def _awaits_fencing(self, absent: list[Resource], coming: list[Action | None], *, has_lost_part: bool) -> bool:
+        """Return whether a service stays down until a node is fenced. `coming` has the recovery of each part."""
+        planned = [each for each in coming if each is not None]
+        if len(planned) < len(coming):
+            return has_lost_part or not self._cluster.awaiting_fencing.isdisjoint(absent)
+        if self._after_fencing:
+            return any(each.id in self._after_fencing for each in planned)
+        return has_lost_part or (bool(self._unclean) and any(each.needs_fencing for each in absent))
 
     def _lasting_outage(self, absent: list[Resource], needed: list[Resource], *, has_failed: bool) -> str:
         """Describe an outage that the scheduler's plan does not end.
@@ -525,7 +536,8 @@ class _RecoveryForecast:
     def _recovery_verb(self, absent: list[Resource], targets: tuple[str, ...]) -> str:
         if all(needs_promotion(each) for each in absent):
             return "promoted on"
-        before = {node.name for each in absent if not each.found.start_pending for node in each.found.running_on}
+        leaving = (each for each in absent if not (each.found.start_pending or each.work.settled))
+        before = {node.name for each in leaving for node in each.found.running_on}
         if before - set(targets):
             return "moved to"
         return "restarted on" if before else "started on"

@@ -43,6 +43,8 @@ def _collect(cluster: Cluster, resource: Resource, sentences: Notices, any_unsup
                 if partner
                 else ("no available node is allowed to run it")
             )
+            if resource in cluster.awaiting_fencing:
+                why = "it may move to another node only after the fencing has succeeded"
             sentences[f"{resource.id} cannot run: {why}"] = state_topic(resource.id)
         return
     if resource.placement.next_role < STARTED or resource.placement.assigned in resource.found.running_on:

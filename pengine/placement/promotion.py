@@ -141,7 +141,7 @@ def choose_promoted(cluster: Cluster, clone: Resource) -> None:
             _set_unpromoted(instance)
             continue
         node = _node_to_promote_on(clone, instance)
-        if node is None:
+        if node is None or promotion_awaits_fencing(cluster, instance, node):
             _set_unpromoted(instance)
             continue
         if instance.found.orig_role < PROMOTED and not cluster.quorate and cluster.quorum_policy == "freeze":
@@ -158,6 +158,12 @@ def choose_promoted(cluster: Cluster, clone: Resource) -> None:
         table.counts[node.index] += 1
         promoted += 1
         _set_promoted(instance)
+
+
+def promotion_awaits_fencing(cluster: Cluster, instance: Resource, node: Node) -> bool:
+    """Return whether a clone is being recovered before a fencing, and `node` does not hold its promoted role."""
+    holders = cluster.restricted.get(instance.outermost())
+    return holders is not None and node not in holders and role_of(instance, True) != PROMOTED
 
 
 def _set_priority(cluster: Cluster, clone: Resource, instance: Resource) -> None:

@@ -180,7 +180,7 @@ class _Simulator:
         old, histories = self._status[position], self._histories.get(position)
         if histories is None:
             return old
-        return NodeStatus(old.id, old.name, old.attributes, old.transient, old.utilization, tuple(histories.all))
+        return msgspec.structs.replace(old, resources=tuple(histories.all))
 
     def _execute(self, action: Action) -> None:
         if action.kind == PSEUDO_EVENT:
@@ -280,7 +280,7 @@ class _Simulator:
     def _set_attribute(self, position: int, name: str, value: str) -> None:
         old = self._status[position]
         transient = with_attribute(old.transient, f"status-{old.id}", name, value)
-        self._status[position] = NodeStatus(old.id, old.name, old.attributes, transient, old.utilization, old.resources)
+        self._status[position] = msgspec.structs.replace(old, transient=transient)
         done = AttributeWritten(old.id or "", old.name or "", name, value)
         self._events.append(done)
         self._changes.append(done)

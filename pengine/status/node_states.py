@@ -22,6 +22,7 @@ def read_node_state(cluster: Cluster, status: NodeStatus) -> None:
     if node is None:
         return
     node.status_attributes = status.attributes
+    node.holds = status.holds
     if node.is_remote_kind:
         return  # a remote node's state is derived later from the history of its connection
     _read_transient(cluster, node, status)

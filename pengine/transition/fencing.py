@@ -1,7 +1,8 @@
 """Schedule the fencing and shutdown of nodes, and order resource actions relative to them.
 
 Data safety depends on two rules here. A resource that requires fencing starts only after every lost node has been
-fenced. A stop on a lost node is never sent to that node, but is implied by its fencing.
+fenced, unless it restarts on a node that holds it (`pengine.working_set.holds`). A stop on a lost node is never sent
+to that node, but is implied by its fencing.
 
 Source: Pacemaker Explained, "Fencing". See also docs/design/scheduler.md.
 """
@@ -9,6 +10,8 @@ Source: Pacemaker Explained, "Fencing". See also docs/design/scheduler.md.
 from __future__ import annotations
 
 from itertools import product
+
+from msgspec.structs import replace
 
 from ipc.status_notices import state_topic
 from pengine.constants import (
@@ -23,7 +26,8 @@ from pengine.constants import (
     RUNNABLE,
     UNRUNNABLE_FIRST_BLOCKS,
 )
-from pengine.graph import FREES_RESOURCES
+from pengine.graph import FREES_RESOURCES, Graph
+from pengine.placement.restart_in_place import lost_instances
 from pengine.status.migration_history import may_host_migratable
 from pengine.transition.clone_notifications import order_notifications_after_fencing
 from pengine.transition.probes import may_be_on_remote
@@ -37,6 +41,20 @@ from pengine.working_set.action_creation import (
     request,
 )
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.holds import is_held_against, is_lost
+
+
+def skip_lost_instances(cluster: Cluster) -> None:
+    """Create no actions for the lost instances of the clones and bundles that are restricted to their holders.
+
+    Their implied stops would make the whole clone wait for the fencing. The next run accounts for them.
+    """
+    skipped = [each for top in cluster.restricted if not top.work.shrinking for each in lost_instances(top)]
+    for resource in skipped:
+        resource.work.settled = True
+        skipped += resource.children
+    if skipped:
+        cluster.actions = [each for each in cluster.actions if each.resource is None or not each.resource.work.settled]
 
 
 def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
@@ -50,14 +68,14 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
     postponed: list[Action] = []
     for node in cluster.nodes:
         if node.is_guest:
-            if node.reset and have_managed and can_fence(cluster, node):
+            if node.reset and have_managed and can_fence(cluster, node) and not _is_skipped(node):
                 order_after_fencing(cluster, fence_guest(cluster, node))
             continue
         if have_managed and node.unclean and can_fence(cluster, node):
             is_late = cluster.state.as_run and node.kind == "cluster" and not node.seen
             reason = "startup fencing: node was not seen within initdead" if is_late else "node is unclean"
             fencing = fence_action(cluster, node, None, False, reason)
-            if cluster.state.as_run and node.maintenance:
+            if cluster.state.as_run and (node.maintenance or cluster.restricted):
                 fencing.meta[FREES_RESOURCES.removeprefix("CRM_meta_")] = "true"
             order_after_fencing(cluster, fencing)
             if node is cluster.dc:
@@ -91,6 +109,10 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
             order_actions(fencing, dc_down, ORDERED)
     elif fencings:
         order_actions(fencings[-1], dc_down, ORDERED)
+
+
+def _is_skipped(guest: Node) -> bool:
+    return guest.connection is not None and guest.connection.work.settled
 
 
 def _lacks_only_a_member(cluster: Cluster, node: Node) -> bool:
@@ -152,7 +174,7 @@ def _order_resource(cluster: Cluster, resource: Resource, fencing: Action) -> No
     if resource.children:
         for child in resource.children:
             _order_resource(cluster, child, fencing)
-    elif resource.managed:
+    elif resource.managed and not resource.work.settled:
         _order_starts(cluster, resource, fencing)
         _order_stops(cluster, resource, fencing)
         if cluster.state.as_run:
@@ -166,7 +188,8 @@ def _order_starts(cluster: Cluster, resource: Resource, fencing: Action) -> None
     is_never_there = cluster.state.as_run and _is_never_in(cluster, resource, target)
     for action in reversed(resource.work.actions):
         if action.needs == NEEDS_FENCING:
-            order_actions(fencing, action, ORDERED)
+            if action.node is None or not is_held_against(cluster, target, resource, action.node, action.task):
+                order_actions(fencing, action, ORDERED)
         elif (
             action.needs == NEEDS_QUORUM
             and action.task == "start"
@@ -174,6 +197,23 @@ def _order_starts(cluster: Cluster, resource: Resource, fencing: Action) -> None
             and not (is_never_there or _is_known_on(resource, target))
         ):
             order_actions(fencing, action, ORDERED | UNRUNNABLE_FIRST_BLOCKS)
+
+
+def with_holds(graph: Graph, cluster: Cluster) -> Graph:
+    """Return the graph with `held_against` set, so that the DC does not withhold a restart for a lost remote node."""
+    lost = [node for node in cluster.nodes if node.is_remote_kind and is_lost(node)]
+    found: dict[int, tuple[str, ...]] = {}
+    for action in cluster.actions if lost else ():
+        if action.task in ("start", "promote") and action.resource is not None and action.node is not None:
+            held = (each for each in lost if is_held_against(cluster, each, action.resource, action.node, action.task))
+            found[action.id] = tuple(each.name for each in held)
+    if not any(found.values()):
+        return graph
+    synapses = (
+        replace(synapse, actions=tuple(replace(each, held_against=found.get(each.id, ())) for each in synapse.actions))
+        for synapse in graph.synapses
+    )
+    return replace(graph, synapses=tuple(synapses))
 
 
 def _is_never_in(cluster: Cluster, resource: Resource, node: Node) -> bool:

@@ -27,6 +27,7 @@ from pengine.graph import Graph, Synapse
 from pengine.transition.action_attributes import MAINTENANCE_TASK, describe_action, maintenance_changes
 from pengine.transition.clone_notifications import create_notifications
 from pengine.transition.effective_action_flags import flags_of
+from pengine.transition.stops_after_fencing import with_stops_after_fencing
 from pengine.transition.stops_after_probes import with_stops_after_probes
 from pengine.working_set.action_creation import global_pseudo_action
 from pengine.working_set.cluster_model import Action, Cluster, Edge, Resource
@@ -44,7 +45,9 @@ def build_graph(cluster: Cluster) -> Graph:
     for action in reversed(cluster.actions):
         if not action.flags & IN_GRAPH:
             builder.add(action)
-    synapses = with_stops_after_probes(cluster, builder.synapses) if cluster.state.as_run else builder.synapses
+    synapses = builder.synapses
+    if cluster.state.as_run:
+        synapses = with_stops_after_fencing(cluster, with_stops_after_probes(cluster, synapses))
     options = cluster.options
     return Graph(
         transition_id=_TRANSITION_ID,

@@ -48,6 +48,8 @@ _NEXT_STEP = (
 
 def create_actions(cluster: Cluster, resource: Resource) -> None:
     """Create the actions of a resource and its descendants."""
+    if resource.work.settled:
+        return
     if resource.work.shrinking:
         _create_stops(cluster, resource)
     elif resource.kind == PRIMITIVE:
@@ -147,8 +149,7 @@ def _create_clone_actions(cluster: Cluster, clone: Resource) -> None:
     departure = cluster.departures.get(clone.id)
     states.active = departure is not None and bool(departure.staying)
     for instance in clone.children:
-        if not instance.work.settled:
-            create_actions(cluster, instance)
+        create_actions(cluster, instance)
         states.add(instance)
     start, running, stop, stopped = _create_collective_actions(cluster, clone, states)
     if clone.settings.notify:

@@ -36,14 +36,14 @@ def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[S
     if not (probes and stops and (cluster.quorate or cluster.quorum_policy == "ignore")):
         return synapses
     inputs = {each.actions[0].id: each.inputs for each in synapses}
-    urgent = _closure((each.id for each in stops if _is_urgent(cluster, each)), lambda key: inputs.get(key, ()))
+    urgent = closure((each.id for each in stops if _is_urgent(cluster, each)), lambda key: inputs.get(key, ()))
     stops = [each for each in stops if each.id not in urgent]
     probes_of: dict[Resource | Action, list[Action]] = {}
     for probe in _independent(probes, stops, inputs):
         probes_of.setdefault(_subject(probe), []).append(probe)
     dependencies = _dependencies(cluster)
     for stop in stops:
-        related = _closure((_subject(stop),), lambda each: dependencies.get(each, ()))
+        related = closure((_subject(stop),), lambda each: dependencies.get(each, ()))
         known = set(inputs[stop.id])
         added = [probe for each in probes_of.keys() & related for probe in probes_of[each] if probe.id not in known]
         for probe in sorted(added, key=lambda each: each.id):
@@ -56,13 +56,17 @@ def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[S
 
 def _is_urgent(cluster: Cluster, stop: Action) -> bool:
     """Return whether a stop is required regardless of the result of any probe."""
+    return (stop.resource is not None and stop.resource.found.failed) or is_requested(cluster, stop)
+
+
+def is_requested(cluster: Cluster, stop: Action) -> bool:
+    """Return whether the configuration, a ticket, a finished migration or the state of its node demands a stop."""
     resource, node = stop.resource, stop.node
     assert resource is not None
     assert node is not None
     tickets = (*resource.tickets, *resource.outermost().tickets)
     return (
-        resource.found.failed
-        or resource.outermost().removed
+        resource.outermost().removed
         or resource.settings.target_role in (STOPPED, UNPROMOTED)
         or bool(stop.flags & MIGRATION_ABORT)
         or node.standby
@@ -80,7 +84,7 @@ def _independent(probes: list[Action], stops: list[Action], inputs: dict[int, tu
         for each in needed:
             successors.setdefault(each, []).append(key)
     obstacles = (*(each.id for each in stops), *(successors.keys() - inputs.keys()))
-    blocked = _closure(obstacles, lambda key: successors.get(key, ()))
+    blocked = closure(obstacles, lambda key: successors.get(key, ()))
     return [each for each in probes if each.id not in blocked]
 
 
@@ -121,7 +125,7 @@ def _activated(resource: Resource | None, key: str, action: Action | None) -> Re
     return resource.outermost() if task_of(key) in _ACTIVATIONS else None
 
 
-def _closure(seeds: Iterable[_T], neighbours: Callable[[_T], Iterable[_T]]) -> set[_T]:
+def closure(seeds: Iterable[_T], neighbours: Callable[[_T], Iterable[_T]]) -> set[_T]:
     """Return all vertices that are reachable from `seeds`, including the seeds."""
     found = set(seeds)
     waiting = list(found)

@@ -26,7 +26,7 @@ from pengine.constants import (
     STOPPED,
     UNPROMOTED,
 )
-from pengine.document.cluster_state import ClusterState, HistoryEntry, ResourceDefinition, ResourceHistory
+from pengine.document.cluster_state import NO_HOLDS, ClusterState, HistoryEntry, ResourceDefinition, ResourceHistory
 from pengine.options import Options, options_of
 from pengine.working_set.action_types import Action, Edge
 from pengine.working_set.constraint_types import (
@@ -85,6 +85,7 @@ class Node:
         "expired_entries",
         "failures_recorded",
         "history_unpacked",
+        "holds",
         "id",
         "index",
         "kind",
@@ -136,6 +137,8 @@ class Node:
         """The result of `has_failures`, cached while the node's history is read."""
         self.connection: Resource | None = None
         self.status_attributes: dict[str, str] = {}
+        self.holds = NO_HOLDS
+        """The restarts on other nodes that need not wait for this node's fencing."""
         self.running: list[Resource] = []
         self.assigned_count = 0
         self.priority = 0
@@ -394,6 +397,7 @@ class Cluster:
         "asked_for_load",
         "assumes_claims",
         "awaited_targets",
+        "awaiting_fencing",
         "by_history",
         "by_id",
         "clear_failcounts",
@@ -441,6 +445,7 @@ class Cluster:
         "removed_launched",
         "resources",
         "restart_containers",
+        "restricted",
         "sanitized",
         "score_rows",
         "short_of_room",
@@ -546,6 +551,10 @@ class Cluster:
         self.start_retries: dict[str, StartRetry] = {}
         """The next retry of each primitive, by `pengine.status.retryable_failures.recorded_name`."""
         self.restart_containers: list[Resource] = []
+        self.restricted: dict[Resource, set[Node]] = {}
+        """The top-level resources that stay on their holders until a fencing, each with the holders of its primary."""
+        self.awaiting_fencing: set[Resource] = set()
+        """The primitives that are banned from an available node only until a fencing has succeeded."""
         self.possible_arrivals: list[tuple[Resource, str, Node]] = []
         """Live migrations that may have reached their target, as (resource, source node name, target node)."""
         self.migration_histories: set[str] = set()

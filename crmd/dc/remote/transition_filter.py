@@ -105,8 +105,12 @@ def _blocked_starts(
     names = {action.id: action.resource.id for action in activations(graph, cluster_size) if action.resource}
     connects = _remote_connects(graph, restrictions)
     needed = _with_inputs(graph, connects)
-    sets = {each.resources for each in restrictions.values()}
-    starts = {action for action in names.keys() - needed if any(names[action] in each for each in sets)}
+    held = {action.id: action.held_against for action in _actions(graph)}
+    sets = {
+        exempt: {each.resources for node, each in restrictions.items() if node not in exempt}
+        for exempt in set(held.values())
+    }
+    starts = {action for action in names.keys() - needed if any(names[action] in each for each in sets[held[action]])}
     prerequisites = (names.keys() & needed) - {action.id for action in connects}
     waiting = connected_by(graph) - connected_by(_without(graph, set(prerequisites)))
 
