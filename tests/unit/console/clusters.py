@@ -15,7 +15,7 @@ AT = 1_767_600_000
 def operation(resource: str, task: str, rc: int = 0, said: str = "") -> str:
     """An entry of the history."""
     kind = "last_failure" if rc else "last"
-    given = f' password="{SECRET}" pcmk_host_list="n1 n2"' if resource == "power" else ""
+    given = f' ip="pdu" password="{SECRET}" pcmk_host_list="n1 n2"' if resource == "power" else ""
     digest = md5(f" <parameters{given}/>\n".encode(), usedforsecurity=False).hexdigest()
     call = 6 if task == "stop" else 5
     return (
