@@ -21,6 +21,7 @@ from pengine.document.constraints import ColocationDefinition, LocationDefinitio
 from pengine.explain.multiple_active import multiple_active_notices
 from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
+from pengine.incremental.independent_resource_sets import Components
 from pengine.incremental.resources_in_desired_state import mark_settled, may_skip_settled
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
@@ -154,7 +155,7 @@ def _run_stages(cluster: Cluster, *, complete: bool) -> None:
     check_configuration_changes(cluster)
     _note_missing_fencing(cluster)
     reserved = reserve_occupied_nodes(cluster)
-    restrict_to_holders(cluster)
+    restrict_to_holders(cluster, lambda: Components(cluster.state).containing)
     assign_resources(cluster)
     recheck_vacated_nodes(cluster, reserved)
     if any(resource.kind == BUNDLE for resource in cluster.resources):

@@ -6,8 +6,9 @@ resource are restricted, and the scheduler runs again after the fencing. See doc
 
 from __future__ import annotations
 
+from collections.abc import Callable, Hashable
+
 from pengine.constants import BUNDLE, CLONE, PRIMITIVE, PROMOTED, STOPPED, UNPROMOTED
-from pengine.incremental.independent_resource_sets import Components
 from pengine.status.failcounts import reaches_threshold
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.holds import common_holds, has_lost_primary, hold_name, is_lost
@@ -17,8 +18,11 @@ _Places = dict[str, list[Node]]
 """The nodes that hold each primitive, by its name in the holds."""
 
 
-def restrict_to_holders(cluster: Cluster) -> None:
-    """Ban the held resources of each component that needs recovery from the nodes that do not hold them."""
+def restrict_to_holders(cluster: Cluster, find_components: Callable[[], Callable[[str], Hashable]]) -> None:
+    """Ban the held resources of each component that needs recovery from the nodes that do not hold them.
+
+    `find_components` returns a function that maps a resource's id to its component. It is called only when needed.
+    """
     holds = common_holds(cluster)
     if not holds.started:
         return
@@ -27,11 +31,11 @@ def restrict_to_holders(cluster: Cluster) -> None:
     broken = {top for top, primitives in held.items() if _needs_recovery(cluster, primitives, started, promoted)}
     if not broken:
         return
-    components = Components(cluster.state)
-    related = {components.containing(top.id) for top in broken} - {None}
+    component_of = find_components()
+    related = {component_of(top.id) for top in broken} - {None}
     for top, primitives in held.items():
         # A clone that has lost its primary keeps its usual plan, which promotes another instance after the fencing.
-        is_related = components.containing(top.id) in related and not has_lost_primary(top)
+        is_related = component_of(top.id) in related and not has_lost_primary(top)
         if primitives and (top in broken or is_related):
             cluster.restricted[top] = {node for each in primitives for node in promoted.get(hold_name(each), ())}
             _restrict(cluster, top, primitives, started)
