@@ -99,7 +99,7 @@ class Lease(Struct, frozen=True):
     leader_ahead_ms: int = 0
     """The leader's monotonic clock minus this node's."""
     is_renewed: bool = True
-    """Whether the peer acknowledged a message in their last common view.
+    """Whether the peer acknowledged a message in their last common view, and has not lost this node since.
 
     Otherwise a command that the peer sent during an earlier partition may still take effect, and only slots apply.
     """
@@ -151,3 +151,5 @@ class LeaseMessage(Struct, frozen=True, array_like=True):
     serial: int
     """The number of the sender's newest terms, or 0."""
     terms: LeaseTerms | None
+    is_in_use: bool
+    """Whether the sender has lost its peer, and may still send a command or have one in flight."""

@@ -28,7 +28,7 @@ class _Peer:
     """The send time, on the peer's clock, and the arrival time of the last message that this node acknowledges."""
     acknowledged_at: Milliseconds | None = None
     met_at: int | None = 0
-    """When the first message arrived in the last common view. It is 0 in the first view, and None until then."""
+    """Since when the peer has reported in the last common view that its lease is not in use. It is 0 at first."""
     ahead_ms: int = 0
     """The peer's monotonic clock minus this node's."""
     serial: int = 0
@@ -97,7 +97,7 @@ class FenceLease:
         peer = self._peer or _Peer("", 0)
         acknowledges = peer.heard and (peer.process, peer.heard[0])
         terms = peer.terms[-1] if peer.terms else None
-        return LeaseMessage(self._process, now, acknowledges, self._request, peer.serial, terms)
+        return LeaseMessage(self._process, now, acknowledges, self._request, peer.serial, terms, self._is_in_use)
 
     def receive(
         self,
@@ -120,7 +120,9 @@ class FenceLease:
         if peer is None or (peer.name, peer.process) != (sender.name, message.process):
             peer = self._peer = _Peer(sender.name, message.process)
         peer.request = message.request
-        if peer.met_at is None:
+        if message.is_in_use:
+            peer.met_at = None
+        elif peer.met_at is None:
             peer.met_at = now
         if message.acknowledges is not None and message.acknowledges[0] == self._process:
             peer.acknowledged_at = message.acknowledges[1]

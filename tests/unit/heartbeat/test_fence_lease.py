@@ -172,6 +172,15 @@ def test_brief_return_of_the_link_gives_no_window_while_the_peer_uses_its_lease(
     assert link.windows("a")[0].opens >= link.now + NEEDS.gap_ms
 
 
+def test_lease_in_use_acknowledges_nothing_and_keeps_its_terms():
+    link = rejoined()
+    before = link.message("b")
+    link.request("a", "b")
+    link.exchange(3)
+    after = link.message("b")
+    assert (after.acknowledges, after.terms) == (before.acknowledges, before.terms)
+
+
 def test_release_for_an_earlier_view_is_ignored():
     link = rejoined()
     link.release("b", 1)
@@ -205,6 +214,13 @@ def test_unrenewed_lease_waits_for_a_command_that_the_peer_sent_with_the_vote(na
     link.join(3)
     link.exchange(seconds)
     assert link.windows(name)[0].opens >= link.now + NEEDS.gap_ms + 30_000
+
+
+def test_lease_is_not_renewed_if_the_peer_has_used_its_own_in_a_view_that_this_node_missed():
+    link = Link()
+    link.lose_peer("a")
+    link.send("a")
+    assert not link.lose_peer("b").is_renewed
 
 
 def test_unrenewed_lease_counts_from_the_end_of_a_long_partition():
