@@ -11,7 +11,7 @@ from tests.unit.console.clusters import SICK, WELL
 from tests.unit.console.test_pages import words
 
 HERE = {"origin": f"http://{HOST}"}
-NO_DEVICE = WELL.replace('value="n1 n2"/>\n</instance', 'value="n1"/>\n</instance')
+NO_DEVICE = WELL.replace('"pcmk_host_list" value="n1 n2"', '"pcmk_host_list" value="n1"')
 
 
 @pytest.mark.parametrize(
