@@ -1,6 +1,7 @@
 """Crashes and network partitions of two nodes with the real sbd and the settings of `crm cluster init -s`."""
 
 import json
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -24,12 +25,13 @@ def pair() -> Iterator[SbdPair]:
 def test_crash_causes_no_reset_and_a_partition_causes_one(pair: SbdPair) -> None:
     crashed = pair.starts()[-1].node
     (survivor,) = set(NODES) - {crashed}
-    assert pair.estimate_s(crashed) >= 8 + 5 + 30
-    pair.crash(crashed)
+    estimate_s = pair.estimate_s(crashed)
+    assert estimate_s >= 8 + 15 + 30
+    assert estimate_s - 5 <= pair.crash(crashed) <= estimate_s + 15
     pair.settle()
     assert (pair.resets, pair.starts()[-1].node) == ([], survivor)
 
-    pair.flush_s = 14  # The loser outlives its race delay, almost until its watchdog would expire.
+    pair.flush_s = 14  # The loser outlives its message, almost until its watchdog would expire.
     pair.boot_s = None
     pair.lab.cut(*NODES)
     log = pair.nodes[survivor].file("/var/log/ha-log")
@@ -49,7 +51,7 @@ def test_health_warns_about_the_delays_of_version_1_and_its_advice_removes_them(
     pair.settle()
     found = findings()
     assert set(found) == {"fencing.sbd-ok", "fencing.sbd-single-disk", "fencing.sbd-slow", "fencing.sbd-start-delay"}
-    assert "by up to 90 s" in pair.run("crm cluster health sbd")
+    assert re.search("by up to 7[34] s", pair.run("crm cluster health sbd"))
     remedy = found["fencing.sbd-slow"]["remedy"]
     pair.run(" ".join([remedy["action"], *remedy["arguments"]]))
     pair.settle()

@@ -61,6 +61,12 @@ def test_start_delay_and_estimate(times, start_delay_s, fencing_s):
     assert (times.start_delay_s(["n1", "n2"]), expected_s(times)) == (start_delay_s, fencing_s)
 
 
+@pytest.mark.parametrize("layout", [replace(PAIR, deadtime_ms=12_000), RING_OF_TWO])
+def test_the_default_start_delay_of_release_1_2_still_outlasts_the_last_message(layout):
+    former_s = layout.deadtime_ms / 1000 + 5 + 5 + 30
+    assert timeline(layout, sbd()).last_message_s("n1", ["n1", "n2"]) <= former_s
+
+
 def test_the_holder_of_the_lease_fences_without_a_random_delay():
     assert expected_s(timeline(PAIR, sbd(pcmk_delay_max="30s")), holder="n2") == 30
 
