@@ -168,6 +168,14 @@ class LocalReplica:
         intent = writer.intent if isinstance(writer, ToolWrite) else None
         self._dispatch(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once, intent), now)
 
+    def write_separately(self, requests: tuple[Request, ...], now: Milliseconds) -> None:
+        """Submit a write of this node, whose result is ignored, and keep it out of the DC's next patch.
+
+        In a shared patch, the DC's own changes would count as external ones and abort its transition.
+        """
+        self.write(NodeWrite(), requests, now)
+        self.commit(now)
+
     def end_term(self, now: Milliseconds) -> None:
         """Withdraw the unacknowledged writes that this node made as the DC.
 

@@ -180,7 +180,9 @@ class LocalMember:
         )
         follower.start_state, follower.action_limit = settings.start_state, settings.action_limit
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
-        self._power_off_times = PowerOffRecorder(outbox, cib, self.local_replica, settings.power_off_times)
+        self._power_off_times = PowerOffRecorder(
+            outbox, cib, self.local_replica.write_separately, settings.power_off_times
+        )
         self.fencing_checks = FencingChecks(
             outbox, me, cib, membership, node.open_orders, self.local_fencer.power_tested
         )

@@ -6,12 +6,12 @@ Both nodes apply the same rule to the same CIB, so their writes converge.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Never
 
 from cib.configuration import fencing_devices, voters
+from cib.requests import Request
 from crmd.events import SavePowerOffTimes
-from crmd.local_cib_replica import LocalReplica, NodeWrite
 from crmd.outbox import Outbox
 from crmd.peer_messages import Term
 from crmd.recorded.cib_view import CibView
@@ -25,11 +25,15 @@ class PowerOffRecorder:
     """Adds this node's measurements to the records, and discards the measurements of changed devices."""
 
     def __init__(
-        self, outbox: Outbox[Never], cib: CibView, replica: LocalReplica, saved: Mapping[str, PowerOffTimes]
+        self,
+        outbox: Outbox[Never],
+        cib: CibView,
+        write: Callable[[tuple[Request, ...], Milliseconds], None],
+        saved: Mapping[str, PowerOffTimes],
     ) -> None:
         self._outbox = outbox
         self._cib = cib
-        self._replica = replica
+        self._write = write
         self._records = dict(saved)
         self._seen_version: object = None
         self._reconciled: object = None
@@ -66,9 +70,7 @@ class PowerOffRecorder:
         self._reconciled = (inputs, records)
         outdated = [name for name in sorted({*published, *records}) if published.get(name) != records.get(name)]
         if outdated:
-            self._replica.write(NodeWrite(), tuple(publish_request(name, records.get(name)) for name in outdated), now)
-            # In a patch shared with this write, the DC's record of the fencing would abort its own transition.
-            self._replica.commit(now)
+            self._write(tuple(publish_request(name, records.get(name)) for name in outdated), now)
 
     def _pair(self) -> set[str]:
         """Return the names of both voters in lower case, or nothing if the cluster is not a pair."""
