@@ -153,3 +153,7 @@ class LeaseMessage(Struct, frozen=True, array_like=True):
     terms: LeaseTerms | None
     is_in_use: bool
     """Whether the sender has lost its peer, and may still send a command or have one in flight."""
+
+
+LeaseNews = tuple[LeaseRequest | None, LeaseRequest | None, int, bool]
+"""The state whose change is sent to the peer at once, so that a handover takes only two round trips."""

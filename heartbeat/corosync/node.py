@@ -39,6 +39,7 @@ from heartbeat.corosync.rounds import IDLE_INTERVALS, Rounds
 from heartbeat.corosync.watchdog_lease import MinorityLease
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
 from heartbeat.identity.admission import Applicant
+from heartbeat.lease_terms import LeaseNews
 from heartbeat.messages import (
     ClusterSettings,
     ControllerMessage,
@@ -62,7 +63,6 @@ from heartbeat.messages import (
 from heartbeat.messaging_layer import STATE_RETRY_TIMER, Lifecycle, MessagingLayer
 from heartbeat.packets import FEATURE_LEVEL, Denial, LastWord
 from heartbeat.protocol_timeouts import SILENT_MS
-from heartbeat.quorum.fence_lease import LeaseNews
 from heartbeat.quorum.watchdog_fencing import ResetPromise
 from heartbeat.session.messages import (
     CloseLink,

@@ -9,12 +9,9 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from heartbeat.lease_terms import STALL_MS, Lease, LeaseMessage, LeaseRequest, LeaseTerms, lease_terms
+from heartbeat.lease_terms import STALL_MS, Lease, LeaseMessage, LeaseNews, LeaseRequest, LeaseTerms, lease_terms
 from heartbeat.messages import Member, View
 from ipc.time_units import Milliseconds
-
-LeaseNews = tuple[LeaseRequest | None, LeaseRequest | None, int, bool]
-"""The state whose change is sent to the peer at once, so that a handover takes only two round trips."""
 
 
 @dataclass(slots=True)

@@ -3,11 +3,10 @@
 import msgspec
 
 from heartbeat.events import SendDatagram
-from heartbeat.lease_terms import LeaseMessage
+from heartbeat.lease_terms import LeaseMessage, LeaseNews
 from heartbeat.messages import Member, PeerState
 from heartbeat.packets import FEATURE_LEVEL, Heartbeat, NodeStatus, Origin, ViewId
 from heartbeat.protocol_timeouts import Timing
-from heartbeat.quorum.fence_lease import LeaseNews
 from heartbeat.views import protocol_versions
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
