@@ -29,6 +29,8 @@ _RESOURCES_PER_SECOND = 500
 """The scheduler's assumed speed."""
 _REPLICATION_MS = 1000
 """The time after which the peer is assumed to know of an operation."""
+_VOTE_MS = 2000
+"""The time after a loss within which a reachable arbiter answers, even if it must be asked twice."""
 _TURNS_OF_1_2_MS = 15_000
 """The latest turn of release 1.2 beyond its configured delays. It is half of deadtime later if deadtime is long."""
 
@@ -97,7 +99,10 @@ class LeaseRequests:
         if membership.quorum.undisputed and self._cib.options().no_quorum_policy != "ignore":
             # Until the peer has renewed the lease, a command from an earlier partition may still take effect.
             is_renewed = lease.is_renewed if lease is not None else not membership.last_seen(target)
-            return None if is_renewed else Race(None, False, now - lost_at, command_ms)
+            # A late vote may come from a peer that has fired, and has then freed it in a view that this node missed.
+            is_prompt = membership.quorate_since <= lost_at + _VOTE_MS
+            wait_ms = max(lost_at, membership.quorate_since) + command_ms - now
+            return None if (is_renewed and is_prompt) or wait_ms <= 0 else Race(None, False, now - lost_at, wait_ms)
         if lease is not None:
             return Race(lease, lease.is_held, now - lost_at)
         deadtime_ms = membership.settings.deadtime_ms

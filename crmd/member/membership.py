@@ -51,6 +51,8 @@ class KnownMembership:
         """When each former member left the view."""
         self._no_quorum_since: Milliseconds | None = None
         """When this node lost the quorum that it had."""
+        self.quorate_since = Milliseconds(0)
+        """When this node last gained quorum."""
         self.rejoins_until = Milliseconds(0)
         """The time until which lost nodes are expected back, because the network has just returned."""
         self.lease: Lease | None = None
@@ -68,6 +70,8 @@ class KnownMembership:
         return self._without.get(name, now)
 
     def _set_quorum(self, quorum: Quorum, now: Milliseconds) -> None:
+        if quorum.quorate and not self.quorum.quorate:
+            self.quorate_since = now
         if self.quorum.quorate and not quorum.quorate:
             self._no_quorum_since = now
         elif quorum.quorate and self._no_quorum_since is not None:

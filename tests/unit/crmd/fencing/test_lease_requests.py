@@ -122,3 +122,12 @@ def test_a_vote_replaces_the_lease_unless_the_peer_may_still_be_fencing():
 def test_a_node_that_fences_without_quorum_needs_the_lease():
     lease = race(held=False).lease
     assert Node(cib({}, {})).race_at(0, quorum=Quorum(False, "none", 1, 2, False), lease=lease).lease == lease
+
+
+@pytest.mark.parametrize(("vote_at", "waits"), [(1000, False), (9000, True)])
+def test_a_late_vote_waits_for_a_command_of_its_previous_holder(vote_at, waits):
+    node = Node(cib({}, {}))
+    node.race_at(0, quorum=Quorum(False, "none", 1, 2, False), lease=race(held=True).lease)
+    node.membership.quorum_changed(replace(ALONE.quorum, undisputed=True), vote_at)
+    assert (node.requests.race_against("n2", vote_at) is not None) == waits
+    assert node.requests.race_against("n2", 60_000) is None
