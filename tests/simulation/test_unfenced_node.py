@@ -204,23 +204,23 @@ def test_a_crash_that_the_lost_dc_never_heard_of_is_recovered():
 
 @pytest.mark.parametrize("was_dc", [False, True])
 def test_a_resource_that_the_lost_dc_has_moved_unnoticed_is_not_held(was_dc):
-    cluster = start(f"{primitives('db')}; location home db 50 n2")
+    other, dc = PAIR if was_dc else PAIR[::-1]
+    cluster = start(f"{primitives('db')}; location home db 50 {other}", NODES, fence_ms=300)
     if was_dc:
-        for names in (("n2",), PAIR):
-            cluster.install(*names)
-            cluster.run(3000)
-    dc = cluster.acting_dc()
-    (other,) = set(PAIR) - {dc}
-    constrain(cluster, "db", other, 100)
+        cluster.stall_controller(other)
+        cluster.run_until(lambda: bool(cluster.fence_log))
+        cluster.resume_controller(other)
+        cluster.run(10_000)
+    assert (cluster.acting_dc(), cluster.where("db")) == (dc, [other])
     cluster.results[other, "db", "stop"] = (TRUE, 4000)
     xml = f'<rsc_location id="away" rsc="db" node="{dc}" score="INFINITY"/>'
     cluster.ask(dc, ApplyCib(1, (Request("create", section="constraints", xml=xml.encode()),)))
     cluster.run(500)
-    cluster.cut_messages = lambda sender, to: (sender, to) == (dc, other)
+    cluster.cut_messages = lambda sender, to: sender == dc != to
     cluster.run_until(lambda: cluster.where("db") == [dc])
 
     isolate(cluster, dc, 20_000)
-    assert (cluster.where("db"), cluster.violations) == ([dc], [])
+    assert (cluster.where("db"), cluster.started("db"), cluster.violations) == ([], 2, [])
 
 
 def test_the_holds_end_when_the_lost_node_returns():
@@ -396,6 +396,17 @@ def test_a_better_replica_does_not_replace_the_primary_before_the_fencing(clones
 
     repair_device(cluster)
     assert (primaries(cluster), cluster.where("vip")) == (["n2"], ["n2"])
+
+
+def test_a_crashed_primary_without_dependents_is_promoted_in_place_despite_a_lower_score(clones):
+    cluster = start(
+        f"{primitives('db')} op monitor interval=1s role=Promoted; clone dbs db meta promotable=true", NODES
+    )
+    score(cluster, "n1", "100")
+    isolate(cluster, "n3")
+    score(cluster, "n2", "1000")
+    crash(cluster, "n1", "db")
+    assert primaries(cluster) == ["n1"]
 
 
 def test_a_primary_whose_agent_withdraws_its_score_is_demoted_at_once(clones):
