@@ -50,7 +50,7 @@ from manage.history.incidents import Availability
 from manage.history.timeline import Happening
 from manage.replication import replica_sync_state
 from manage.simulation import placement_explanation
-from manage.status import failover_readiness, health_check_results, replication_status
+from manage.status import failover_readiness, fencing_limits, health_check_results, replication_status
 from manage.wizards import descriptions
 from pengine.causes import incident_events
 from pengine.explain import availability_types, explanation_types
@@ -133,6 +133,7 @@ SCHEMA_NAMES: dict[str, type] = {
     "PastPlacement": history.PastPlacement,
     "PermittedTask": users_and_roles.PermittedTask,
     "Planned": transitions.Planned,
+    "PowerOffTime": fencing_limits.PowerOffTime,
     "Preview": preview.Preview,
     "PrimitiveDetails": resource_details.PrimitiveDetails,
     "ProblemDetails": error_responses.ProblemDetails,
