@@ -53,7 +53,7 @@ class HoldRecords:
 
     def inherit(self, earlier: InheritedHolders) -> None:
         """Take over the last holders from this DC's previous term."""
-        self._ledger.holders.known = earlier.holders
+        self._ledger.holders.known = {name: dict(nodes) for name, nodes in earlier.holders.items()}
         self._followers = earlier.followers
 
     def for_next_term(self, followers: Collection[str]) -> InheritedHolders:
