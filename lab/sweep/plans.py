@@ -145,11 +145,11 @@ _FINDINGS = (
     # Commands concern a service that still runs on a deleted node.
     "primitive idle erase-node restart",
     "primitive idle erase-node relocate",
-    # One node's agent reaches the BMC on a retry, just as the other node's race delay ends.
+    # One node's agent reaches the BMC on a retry, just as the other node's turn begins.
     "pair fast switch 7",
     "pair@corosync fast bmcs-late 8",
     "pair patient bmcs-only 25",
-    # A device's delay equals the race delay.
+    # A device's delay moves one node's turn towards its peer's.
     "pair-delay patient split 25",
     # The two directions of the link fail at different times, or a BMC is slow.
     "pair+off1 patient skew 5",

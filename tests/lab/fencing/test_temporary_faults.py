@@ -17,7 +17,7 @@ PDUS = {"pdu-a": "172.16.20.201", "pdu-b": "172.16.20.202"}
 @pytest.mark.both_engines
 @pytest.mark.parametrize("seconds_after_detection", [1, 4, 12])
 def test_switch_outage_that_hides_the_bmcs_resets_no_node_of_a_pair(ipmi_cluster, seconds_after_detection):
-    """The outage ends early in the race delay, just before its end, or while both nodes' agents retransmit."""
+    """The outage ends early in the active node's window, near its end, or while both nodes' agents retransmit."""
     cluster = ipmi_cluster()
     with cluster.lab.switch_outage():
         cluster.wait_until_peer_is_lost()
