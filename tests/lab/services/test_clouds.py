@@ -21,7 +21,7 @@ from tests.lab.wizard_pages import page
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=100, watches=tuple(f"manage/wizards/data/{cloud}-" for cloud in ("aws", "gcp", "azure"))),
+    pytest.mark.long(seconds=150, watches=tuple(f"manage/wizards/data/{cloud}-" for cloud in ("aws", "gcp", "azure"))),
 ]
 ROUTER = f"""
 sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0
@@ -62,6 +62,10 @@ class CloudSite(PlainSite):
 
     def add_shop(self) -> None:
         self.do("crm configure load update -", stdin=SHOP)
+
+    def shorten_power_timeout(self, device: str) -> None:
+        """Declare the mock's speed. Otherwise a hung node is fenced only after the wizard's timeout of minutes."""
+        self.do(f"crm --wait resource param {device} set power_timeout 30")
 
 
 @contextmanager
@@ -111,6 +115,7 @@ def survives(site: CloudSite, address: str, actions: list[str]) -> None:
 def test_aws_fencing_and_failover() -> None:
     with cloud("awscli", "curl") as site:
         site.follow(page("aws-fencing"))
+        site.shorten_power_timeout("aws-fencing")
         site.add_shop()
         site.follow(page("aws-ip", "service"))
         survives(site, OVERLAY, ["off", "on"])
@@ -127,6 +132,7 @@ def test_gcp_fencing_and_failover() -> None:
 def test_azure_fencing_and_failover() -> None:
     with cloud("python3-azure") as site:
         site.follow(page("azure-fencing"))
+        site.shorten_power_timeout("azure-fencing")
         site.add_shop()
         site.follow(page("azure-ip", "service", given={"ip": FRONTEND}))
         survives(site, FRONTEND, ["off", "on"])
