@@ -109,8 +109,9 @@ class LeaseRequests:
         # The peer may not know of recent operations, and its turn began earlier if this node was paused.
         is_known = not membership.last_seen(target) or self._holder_since + deadtime_ms + _REPLICATION_MS <= lost_at
         is_first = self._holder == self._me and is_known and not membership.has_dropped_out
-        turn_ms = _TURNS_OF_1_2_MS + deadtime_ms // 2 + peer.longest_delay_ms
-        return Race(None, is_first, now - lost_at, turn_ms + command_ms)
+        turn_ms = _TURNS_OF_1_2_MS + deadtime_ms // 2 + peer.longest_delay_ms + command_ms
+        turns = 1 if self._me < target else 2  # Both nodes may be yielding.
+        return Race(None, is_first, now - lost_at, turns * turn_ms)
 
     def _needs(self, target: str) -> TurnNeeds:
         document = self._cib.document

@@ -396,8 +396,8 @@ def test_tolerated_failures_count_towards_the_detection_time_and_downtime():
     assert 6000 < broken_ms <= incident.detection_ms <= incident.outages[0].bounds(0, incident.ended)[1] < 10_000
 
 
-@pytest.mark.parametrize("outage_ms", [18_500, 18_600, 19_200])
-def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage(outage_ms):
+@pytest.mark.parametrize("after_command_ms", [0, 100, 700])
+def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage(after_command_ms):
     cluster = OutageSetup.parse("pair-dc", "patient").make_cluster()
     recorded = IncidentLog(cluster)
     cluster.power.delay_ms = (100, 100)
@@ -408,7 +408,10 @@ def test_a_dc_that_rejoins_while_its_bmc_acts_causes_one_outage(outage_ms):
     cluster.world.run(cluster.world.now + 40_000)
     link = OUTAGES["link"].script(cluster, "n1")
     next(link)
-    cluster.world.run(cluster.world.now + outage_ms)
+    cluster.power.stalls_before_command["n2"] = 1
+    while not cluster.world.reached["stalls before a power command"]:
+        assert cluster.world.step(120_000)
+    cluster.world.run(cluster.world.now + after_command_ms)
     next(link, None)
     cluster.world.run(cluster.world.now + 40_000)
 

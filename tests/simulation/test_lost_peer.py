@@ -77,25 +77,28 @@ def test_only_the_survivor_of_a_partition_acknowledges_its_change(stack, is_dete
 
 def test_a_node_that_is_cut_off_before_it_has_the_newest_cib_does_not_replace_it():
     cluster = start_pair("native")
-    world, (first, second) = cluster.world, cluster.machines.values()
-    second.power_off("power cut")
-    replies = submit(cluster, "n1", "note")
+    world, (returning, staying) = cluster.world, cluster.machines.values()
+    returning.power_off("power cut")
+    replies = submit(cluster, "n2", "note")
     while not (
-        second.controller is not None and second.controller_state() and second.controller_state().members == PAIR
+        returning.controller is not None
+        and returning.controller_state()
+        and returning.controller_state().members == PAIR
     ):
         assert world.step(90_000)
-        if replies and not second.powered:
-            second.power_on()
+        if replies and not returning.powered:
+            returning.power_on()
     assert isinstance(replies[0][0], CibApplied)
     cut(cluster)
-    world.run(world.now + 30_000)
-    assert world.reached["fencings"] == 2, "n2 has fenced n1"
-    outdated = submit(cluster, "n2", "other")
+    while staying.powered:  # Without a lease, the node with the lower name waits less.
+        assert world.step(200_000)
+    world.run(world.now + 10_000)
+    outdated = submit(cluster, "n1", "other")
     world.run(world.now + 1000)
     assert outdated[0][0].rc == exit_codes.QUORUM
     cluster.network.heal()
     world.run(world.now + 30_000)
-    assert all(each.disk.has_in_cib("cib-bootstrap-options-note") for each in (first, second))
+    assert all(each.disk.has_in_cib("cib-bootstrap-options-note") for each in (staying, returning))
 
 
 def alone(*, large=False):

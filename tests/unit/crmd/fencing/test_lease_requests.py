@@ -49,7 +49,7 @@ def cib(on_n1, on_n2, *, options="", updates=0):
 
 
 class Node:
-    def __init__(self, document):
+    def __init__(self, document, name="n1"):
         self.replica = Replica(document)
         view = CibView(self.replica)
         view.voters = ("n1", "n2")
@@ -58,7 +58,7 @@ class Node:
         self.membership.installed(TOGETHER, 0, fencing=True)
         fencer = Fencer("n1", random.Random(1))
         fencer.handle(devices_of(document, concurrent=True), 0)
-        self.requests = LeaseRequests("n1", view, self.membership, fencer)
+        self.requests = LeaseRequests(name, view, self.membership, fencer)
         self.requests.review(0, is_idle=True)
 
     def race_at(self, now, **changes):
@@ -131,3 +131,12 @@ def test_a_late_vote_waits_for_a_command_of_its_previous_holder(vote_at, waits):
     node.membership.quorum_changed(replace(ALONE.quorum, undisputed=True), vote_at)
     assert (node.requests.race_against("n2", vote_at) is not None) == waits
     assert node.requests.race_against("n2", 60_000) is None
+
+
+def test_two_nodes_that_both_yield_take_different_turns():
+    nodes = {target: Node(cib({}, {}), name) for name, target in (("n1", "n2"), ("n2", "n1"))}
+    for node in nodes.values():
+        node.membership.installed(ALONE, 0, fencing=True)
+    one, two = (node.requests.race_against(target, 0) for target, node in nodes.items())
+    assert (one.is_first, two.is_first) == (False, False)
+    assert two.yield_ms - one.yield_ms > 12_000 + 28_500

@@ -178,7 +178,7 @@ def test_node_is_admitted_when_the_controller_that_fenced_it_is_gone() -> None:
     cluster.fence_ok, cluster.power.hangs = False, True
     cluster.install("n1", lost=("n2",))
     cluster.install("n2", lost=("n1",))
-    cluster.run(60_000)
+    cluster.run(115_000)
     cluster.install("n1", "n2")
     cluster.run(1000)
     assert (cluster.acting_dc(), join_of(cluster, "n1")) == ("n1", "pending")
