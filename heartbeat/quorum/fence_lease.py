@@ -108,6 +108,8 @@ class FenceLease:
         if sender.name != self._peer_name(voters):
             return
         self._received_at = now
+        if message is not None and message.is_in_use and self._peer is not None:
+            self._peer.met_at = None  # Even outside a common view, which this node may never install.
         if view is None or sender not in view.members:
             return
         if message is None:
@@ -117,9 +119,7 @@ class FenceLease:
         if peer is None or (peer.name, peer.process) != (sender.name, message.process):
             peer = self._peer = _Peer(sender.name, message.process)
         peer.request = message.request
-        if message.is_in_use:
-            peer.met_at = None
-        elif peer.met_at is None:
+        if peer.met_at is None and not message.is_in_use:
             peer.met_at = now
         if message.acknowledges is not None and message.acknowledges[0] == self._process:
             peer.acknowledged_at = message.acknowledges[1]

@@ -216,10 +216,14 @@ def test_unrenewed_lease_waits_for_a_command_that_the_peer_sent_with_the_vote(na
     assert link.windows(name)[0].opens >= link.now + NEEDS.gap_ms + 30_000
 
 
-def test_lease_is_not_renewed_if_the_peer_has_used_its_own_in_a_view_that_this_node_missed():
+@pytest.mark.parametrize("was_paused", [False, True])
+def test_lease_is_not_renewed_if_the_peer_has_used_its_own_in_a_view_that_this_node_missed(was_paused):
     link = Link()
     link.lose_peer("a")
+    view = link.views["b"]
+    link.views["b"] = None if was_paused else view
     link.send("a")
+    link.views["b"] = view
     assert not link.lose_peer("b").is_renewed
 
 

@@ -10,6 +10,7 @@ from heartbeat.messages import NO_QUORUM, Quorum, View
 from tests.unit.heartbeat.lease_model.processes import Clock, EventLoop, Process
 
 FOREVER = 10**12
+_VOTE_MS = 2000
 
 
 @dataclass(slots=True)
@@ -45,10 +46,11 @@ class Controller(Process):
         self.job: Job | None = None
         self.request = request
         self.vote_wait_ms = 0
-        """The peer's window and gap, which a node with the vote waits for if its lease was not renewed."""
+        """The peer's window and gap, which a node waits for if its vote is late or its lease is not renewed."""
         self._clock = clock
         self._send = send
         self._view: View | None = None
+        self._installed_at = 0
         self._lease: Lease | None = None
         self._quorum = NO_QUORUM
         self._may_fence = False
@@ -64,6 +66,7 @@ class Controller(Process):
     def view_installed(self, view: View, quorum: Quorum, lease: Lease | None) -> None:
         """Start a job if the view lacks the peer, and withdraw the job otherwise."""
         self._view = view
+        self._installed_at = self.loop.now
         self._lease = lease
         if len(view.members) == 2:
             self._may_fence = True
@@ -87,8 +90,8 @@ class Controller(Process):
     def _start_job(self) -> None:
         now = self.loop.now
         if self._quorum.undisputed:
-            is_renewed = self._lease is not None and self._lease.is_renewed
-            self.job = Job(self._clock, None, now if is_renewed else now + self.vote_wait_ms)
+            is_prompt = self._lease is not None and self._lease.is_renewed and now <= self._installed_at + _VOTE_MS
+            self.job = Job(self._clock, None, now if is_prompt else now + self.vote_wait_ms)
         elif self._lease is not None:
             self.job = Job(self._clock, self._lease, now)
         else:

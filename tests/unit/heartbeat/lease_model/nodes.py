@@ -110,7 +110,7 @@ class Daemon(Process):
         self.post(self._stack.interval_ms, self._tick)
 
     def _announce(self) -> None:
-        news = (self._view, self._hears, self._lease.news)
+        news = (self._view, self._hears, self._last and self._last.installed, self._lease.news)
         if news != self._news:
             self._news = news
             self._send()
@@ -133,7 +133,7 @@ class Daemon(Process):
             view=view and view_id(view),
             view_size=0,
             installed=host.view_number,
-            voted=host.view_number,
+            voted=last.installed if last else 0,
             hears=self._hears,
             ready=True,
             controller="up",
@@ -181,7 +181,10 @@ class Daemon(Process):
             self._install_alone()
 
     def _compare_views(self, heartbeat: Heartbeat, theirs: View | None) -> None:
-        """Follow the peer. Node a installs each common view first, and node b may never learn of it."""
+        """Follow the peer. Node a installs each common view first, and node b may never learn of it.
+
+        Node b votes for that view by echoing the number of node a's current one.
+        """
         number = self._host.view_number
         mine = self._view
         sender = heartbeat.sender
@@ -192,7 +195,7 @@ class Daemon(Process):
             self._install(theirs)
         elif is_member and is_heard and heartbeat.installed < number:
             return
-        elif is_heard and self._me < sender:
+        elif is_heard and self._me < sender and heartbeat.voted >= number:
             self._install(View(max(number, heartbeat.installed) + 1, self._me.name, (self._me, sender)))
         elif is_together:
             self._install_alone((sender.name,) if is_member else ())
