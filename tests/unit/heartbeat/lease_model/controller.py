@@ -63,14 +63,17 @@ class Controller(Process):
         self.request = request
         self._report()
 
-    def view_installed(self, view: View, quorum: Quorum, lease: Lease | None) -> None:
+    def view_installed(self, view: View, quorum: Quorum, lease: Lease | None, sent_at: int) -> None:
         """Start a job if the view lacks the peer, and withdraw the job otherwise."""
         self._view = view
         self._installed_at = self.loop.now
         self._lease = lease
         if len(view.members) == 2:
             self._may_fence = True
+            job = self.job
             self.end_job()
+            if job is not None and job.lease is None:
+                job.ends = min(job.ends, sent_at)  # The view's delay is a stall, which the check already adds once.
         self.quorum_changed(quorum)
         self._report()
 

@@ -207,4 +207,5 @@ class Daemon(Process):
         self._view = view
         self._host.view_number = view.number
         quorum = self._voter.install(view, still_heard) if self._voter else _ALWAYS_QUORATE
-        self.controller.post(1, self.controller.view_installed, view, quorum, self._lease.hand_out(view, NODES))
+        lease = self._lease.hand_out(view, NODES)
+        self.controller.post(1, self.controller.view_installed, view, quorum, lease, self.loop.now)
