@@ -14,6 +14,7 @@ The I/O shell (the daemon or the simulator) must follow these rules:
 import msgspec
 
 from heartbeat.messages import (
+    BarredDevice,
     ControllerMessage,
 )
 from heartbeat.packets import Machine, Origin, Packet
@@ -64,6 +65,8 @@ class DurableState(msgspec.Struct, frozen=True):
     """
     machine: Machine = Machine()
     """The hardware on which the node last ran with the cluster's consent."""
+    barred: tuple[BarredDevice, ...] = ()
+    """The fence devices that have reported a running node as off. A rebooted node must not trust them either."""
 
 
 # events: the shell -> the node

@@ -143,7 +143,7 @@ class Welcome(msgspec.Struct, frozen=True, tag=True):
     lease: Lease | None = None
     """See `ViewInstalled.lease`."""
     barred: tuple[BarredDevice, ...] = ()
-    """The last `StillHere.barred` of the previous controller."""
+    """The last `StillHere.barred` of an earlier controller, even from before a reboot."""
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
@@ -364,7 +364,7 @@ class StillHere(msgspec.Struct, frozen=True, tag=True):
     lease_released_in: int = 0
     """The current view number of a pair, or 0 while a job or a command of a fence race is pending."""
     barred: tuple[BarredDevice, ...] | None = None
-    """The fencer's bars, which the daemon keeps for a restarted controller. None until it has handled `Welcome`."""
+    """The fencer's bars, which the daemon saves for the next controller. None until it has handled `Welcome`."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):

@@ -15,7 +15,6 @@ from heartbeat.file_changes import WatchdogNow
 from heartbeat.identity.admission import Admission
 from heartbeat.identity.local_identity import LocalIdentity, Reaction
 from heartbeat.messages import (
-    BarredDevice,
     ClusterSettings,
     LinkStatus,
     Member,
@@ -101,7 +100,6 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._draining = DrainingPeers()
         self._draining_reported = NodesEmptying(())
         self._silent_reported: tuple[Member, ...] = ()
-        self._barred: tuple[BarredDevice, ...] = ()
         self._awaited_reported: tuple[str, ...] = ()
         self._is_awaited_report_due = False
         self._promise = promise
@@ -339,16 +337,15 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._identity.has_moved = False
         return [self._promises.save_machine(self._identity.machine)]
 
-    def _on_keepalive(self, message: StillHere) -> None:
+    def _on_keepalive(self, message: StillHere) -> list[LayerEffect]:
         self._promise.wanted, self._dc = message.self_resets, message.dc
-        if message.barred is not None:
-            self._barred = message.barred
         self._is_awaited_report_due = True
         self._fence_lease.request(message.lease, self._settings.deadtime_ms, self._acknowledgement_age_ms)
         self._fence_lease.release(message.lease_released_in, self.view, self._voters)
         members = self.view.names if self.view is not None and message.down else ()
         down = tuple(name for name in message.down if name not in members)
         self._admission.set_cluster_state(down, fencing=message.fencing)
+        return [] if message.barred is None else [*self._promises.save_bars(message.barred)]
 
     def _on_child_started(
         self, event: ChildAttached | ProcessStarted, now: Milliseconds
@@ -475,7 +472,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             lost_at=lost_at,
             stop_failed=self._draining.stop_failed(self._departed.known_down(view)),
             lease=self._fence_lease.hand_out(view, self._voters),
-            barred=self._barred,
+            barred=self._promises.asked.barred,
         )
         return [ToController(welcome)]
 

@@ -669,8 +669,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case StopReady() | StopWaits() | StillHere():
                 changed: list[Effect] = []
                 if isinstance(message, StillHere):
-                    self._on_keepalive(message)
-                    changed = self._quorum_state.set_fencing(message.fencing, now)
+                    changed = [*self._on_keepalive(message), *self._quorum_state.set_fencing(message.fencing, now)]
                 return [*changed, *self._supervise(ControllerTold(message), now)]
             case NodeList(nodes):
                 return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []

@@ -7,11 +7,12 @@ from stonith.agent_metadata import ASSUMED
 from stonith.device import Device, is_same_node
 from stonith.host_mapping import agent_parameters
 from stonith.messages import PowerSource
+from stonith.power_off_times import identifying_parameters
 
 
 def power_source(device: Device, target: str) -> PowerSource:
-    """Return the identity of a device's `status` query. Timeouts and delays of the cluster are not part of it."""
-    parameters = sorted(each for each in agent_parameters(device, ASSUMED, target).items() if each[0] != "delay")
+    """Return the identity of a device's `status` query, without secrets, timeouts and delays."""
+    parameters = identifying_parameters(agent_parameters(device, ASSUMED, target))
     return PowerSource(device.id, target, crc32(repr((device.agent, device.command("status"), parameters)).encode()))
 
 

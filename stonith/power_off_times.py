@@ -7,7 +7,7 @@ A measurement runs from the start of the fence agent until it has confirmed that
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from hashlib import sha256
 from typing import Annotated
 
@@ -30,14 +30,18 @@ _Digest = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{16}\Z")]
 _Times = Annotated[tuple[Annotated[int, msgspec.Meta(ge=0, lt=10**9)], ...], msgspec.Meta(min_length=1)]
 
 
-def device_digest(device: Device) -> str:
-    """Return a digest of a device's agent and parameters, without its delays and secrets."""
-    parameters = sorted(
+def identifying_parameters(parameters: Mapping[str, str]) -> list[tuple[str, str]]:
+    """Return a device's parameters in sorted order, without its delays and secrets."""
+    return sorted(
         (name, shown(name, value))
-        for name, value in device.parameters.items()
+        for name, value in parameters.items()
         if name not in _SCHEDULING_PARAMETERS and not is_secret(name, PATTERNS + SUSPECT_PATTERNS)
     )
-    return sha256(msgspec.json.encode((device.agent, parameters))).hexdigest()[:16]
+
+
+def device_digest(device: Device) -> str:
+    """Return a digest of a device's agent and `identifying_parameters`."""
+    return sha256(msgspec.json.encode((device.agent, identifying_parameters(device.parameters)))).hexdigest()[:16]
 
 
 class PowerOffTimes(msgspec.Struct, frozen=True):

@@ -705,7 +705,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 self._stop_ready(message)
                 self._is_closed = self._is_closed or bool(leave)
             case StillHere():
-                self._on_keepalive(message)
+                return [*self._on_keepalive(message), *self._supervise(ControllerTold(message), now)]
             case NodeList(nodes):
                 return [self._promises.save_voters(nodes)] if nodes != self._promises.asked.nodes else []
             case KnownDown(name, generation):

@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from heartbeat.events import DurableState, Persist
+from heartbeat.messages import BarredDevice
 from heartbeat.packets import Machine
 
 RESERVE = 16
@@ -67,6 +68,10 @@ class DurableStateTracker:
     def save_voters(self, nodes: tuple[str, ...]) -> Persist:
         """Return a request to save a new list of voting nodes in the state file."""
         return self._save(replace(self._asked, nodes=nodes))
+
+    def save_bars(self, barred: tuple[BarredDevice, ...]) -> list[Persist]:
+        """Return a request to save the barred fence devices, unless they are unchanged."""
+        return [] if barred == self._asked.barred else [self._save(replace(self._asked, barred=barred))]
 
     def contest(self, contested: bool) -> list[Persist]:
         """Return a request to save the `contested` flag in the state file.

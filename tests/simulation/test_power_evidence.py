@@ -115,6 +115,18 @@ def test_a_bar_outlasts_the_only_controller_that_knows_it(layout):
     assert case.failures == {}, trace
 
 
+@pytest.mark.parametrize("layout", ["pair", "pair@corosync"])
+def test_a_bar_outlasts_a_reboot(layout):
+    case = Case(layout)
+    case.cluster.power.wrongly_off.add("n2")
+    assert "fence.barred" in case.after(63_000)
+    case.active.pause()
+    case.passive.power_off("by hand")
+    case.passive.power_on()
+    case.after(10_000)
+    assert [bar[:2] for bar in case.passive.controller.core.keepalive().barred] == [("bmc-n2", "n2")]
+
+
 def test_a_stalled_ring_starts_the_queries():
     case = Case("pair@corosync")
     case.active.power_off("by hand")
