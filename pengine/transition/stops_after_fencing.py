@@ -44,10 +44,10 @@ def with_stops_after_fencing(cluster: Cluster, synapses: list[Synapse]) -> list[
 def device_fencings(cluster: Cluster) -> list[Action]:
     """Return the actions in the graph that need a fence device or a watchdog to end a node."""
     return [
-        each
-        for each in cluster.actions
-        if each.task == "stonith" and each.flags & (IN_GRAPH | PSEUDO) == IN_GRAPH
-        if each.meta.get("stonith_action") != "on"
+        action
+        for action in cluster.actions
+        if action.task == "stonith" and action.flags & (IN_GRAPH | PSEUDO) == IN_GRAPH
+        if action.meta.get("stonith_action") != "on"
     ]
 
 

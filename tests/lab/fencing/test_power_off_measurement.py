@@ -9,7 +9,8 @@ import pytest
 from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
 from stonith.power_off_times import power_off_ms
-from tests.lab.fencing.test_temporary_faults import ACTIVE, PASSIVE, ipmi_cluster  # noqa: F401
+from tests.lab.fencing.ipmi_cluster import ACTIVE, PASSIVE
+from tests.manual import block
 
 WATCHES = ("stonith/power_off_times.py", "stonith/timeline.py", "crmd/member/power_off_recorder.py", "manage/drill/")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=90, watches=WATCHES)]
@@ -28,13 +29,14 @@ def boot(cluster, name):
     cluster.wait_for_outcome()
 
 
-def test_a_measurement_survives_a_restart_but_not_a_change_of_the_device(ipmi_cluster):  # noqa: F811
+def test_a_measurement_survives_a_restart_but_not_a_change_of_the_device(ipmi_cluster):
     cluster = ipmi_cluster()
     lab = cluster.lab
     active = lab[ACTIVE]
     cluster.bmcs[PASSIVE].latency_s = 2
     configuration = active.run(["cibadmin", "--query", "--scope", "configuration"]).stdout
-    report = active.run(["crm", "cluster", "fence-test", "--reset", PASSIVE, "-y"]).stdout
+    (command,) = block("timeouts.md", "To measure a device").replacing({"n2": PASSIVE}).commands
+    report = active.run([*command.split(), "-y"]).stdout
     took_ms = measured_ms(active)
     assert 2000 <= took_ms < 10_000
     assert f"measured: fence-{PASSIVE} switches {PASSIVE} off within {took_ms / 1000:.1f} s" in report
@@ -58,7 +60,7 @@ def test_a_measurement_survives_a_restart_but_not_a_change_of_the_device(ipmi_cl
 
 @pytest.mark.both_engines
 @pytest.mark.parametrize("failure", ["off", "hang"])
-def test_the_drill_predicts_the_failover_of_the_active_node(ipmi_cluster, failure):  # noqa: F811
+def test_the_drill_predicts_the_failover_of_the_active_node(ipmi_cluster, failure):
     cluster = ipmi_cluster()
     lab = cluster.lab
     active = lab[ACTIVE]

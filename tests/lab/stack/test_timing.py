@@ -34,7 +34,7 @@ def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_clust
     third.run(["rm", MEASURED])
     lab.start()
     cluster.wait_running(on="node1")
-    ask, set_them = block("timeouts.md", "## Measuring").text, block("timeouts.md", "## Changing deadtime").text
+    ask, set_them = block("timeouts.md", "## Measuring a safe").text, block("timeouts.md", "## Changing deadtime").text
 
     def said(line):
         done = first.run(["sh", "-c", line], check=False)
