@@ -8,6 +8,7 @@ from functools import cache
 
 from msgspec.structs import replace
 
+from cib.configuration import fencing_devices
 from cib.document import Document
 from crmd.client import ClientError
 from crmd.messages import NodeFiles
@@ -38,6 +39,7 @@ from manage.status.fencing_limits import about_power_off_times
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from manage.status.model import ClusterStatus
 from manage.status.stopped_resources import listed
+from stonith.bmc_ownership import IPMI_AGENTS
 
 _MACHINES = "links, disks, clocks and files"
 
@@ -81,6 +83,14 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, is_sbd_broken, is_for_root, files)
     failover = assess_failover(document, status.services, observed, int(time.time()))
     return LiveResults([*found, *about_failover(failover)], failover, replication)
+
+
+def misdirected_bmcs(backend: Backend) -> list[Finding]:
+    """Ask the nodes for the addresses of their BMCs, and return the devices that would reset the wrong node."""
+    document = backend.parsed()
+    if not any(each.type in IPMI_AGENTS for each in fencing_devices(document)):
+        return []
+    return FencingReadiness(document, inspect_nodes(backend, []).failover, None).wrong_targets(addresses_of)
 
 
 def _about_machines(backend: Backend) -> tuple[list[Finding], Sequence[NodeFiles]]:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt
+from host.health.checks_on_nodes import misdirected_bmcs
 from ipc.text.formatting import align_columns
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.drill.failover_forecast import Fate
@@ -50,6 +51,8 @@ def table(found: FencingTest) -> list[str]:
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     plan = plan_reset(session.backend, target, found)
+    wrong = (each.text for each in misdirected_bmcs(session.backend) if each.node == target)
+    plan = replace(plan, objections=(*wrong, *plan.objections))
     steps = [f"  {_step(each)}" for each in plan.fates] or ["  move nothing"]
     session.out("\n".join([f"when {target} is reset, the cluster will", *steps]))
     require_safe(session, plan)

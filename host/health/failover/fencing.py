@@ -95,6 +95,11 @@ class FencingReadiness:
                 facts={"devices": devices, "nodes": nodes},
             )
 
+    def wrong_targets(self, resolve: Callable[[str], Sequence[str]]) -> list[Finding]:
+        """Return the findings about devices that would certainly reset another node than their target."""
+        found = (self._wrong_bmc(device, target, resolve, has_fenced=True) for device, target in self._pairs())
+        return [each for each in found if each is not None]
+
     def _unusable_devices(self) -> Iterator[Finding]:
         devices = {each.id: each for each in self._fencing.devices}
         found: dict[tuple[str, str, str], list[str]] = {}

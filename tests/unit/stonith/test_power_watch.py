@@ -383,3 +383,15 @@ def test_the_status_time_ignores_one_outlier(durations, longest):
     for each in durations:
         answers.record_duration("pdu", each)
     assert answers.status_ms(device("pdu")) == longest
+
+
+@pytest.mark.parametrize(("is_barred_before", "commands"), [(False, []), (True, [("bmc-n2", "off")])])
+def test_a_pair_does_not_use_a_bmc_whose_address_is_swapped(is_barred_before, commands):
+    bmcs = (device(f"bmc-{name}", "fence_ipmilan", name) for name in ("n1", "n2"))
+    site = Site(*bmcs, count=2, says={"bmc-n1": OFF} if is_barred_before else {})
+    site.log.clear()
+    switched_off(site, "bmc-n1", after_ms=10_000)
+    assert [each.device for each in site.seen(RunAgent, "n1")].count("bmc-n1") == 1
+    site.view("n1")
+    assert site.fence() == commands
+    assert any("probably swapped" in each.reason for each in site.seen(FencingDone)) != is_barred_before

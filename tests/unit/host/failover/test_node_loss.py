@@ -6,7 +6,10 @@ import pytest
 
 from console.what_if.injected_events import LOST, Supposition
 from console.what_if.scenario_simulation import simulate_scenario
-from host.health import assessment
+from crmsh.levels.fencing import cluster_fence_test
+from host.health import assessment, checks_on_nodes
+from host.health.failover.node_facts import NodeFacts
+from host.health.node_inspection import Inspection
 from manage.actions.fence_device_checks import FencingTest
 from manage.actions.procedure import ProcedureError
 from manage.drill import fencing_reset
@@ -56,3 +59,16 @@ def test_a_reset_fails_if_it_is_unsafe_or_loses_a_service(monkeypatch, tmp_path,
     with pytest.raises(ProcedureError, match=error):
         fencing_reset.reset_node(nodes.context(), "n2", test)
     assert len(fenced) == resets
+
+
+def test_a_reset_is_refused_if_the_device_addresses_the_bmc_of_another_node(monkeypatch, tmp_path):
+    devices = (f"primitive f{n} stonith:fence_ipmilan ip=192.0.2.{n} pcmk_host_list=n{n}" for n in (1, 2))
+    nodes = FakeNodes(monkeypatch, tmp_path, *devices, "property stonith-enabled=true")
+    test = FencingTest({"n1": (DeviceAnswer("f2", "n2", True, "on", 1),)}, {}, [], [], [])
+    facts = {"n1": NodeFacts(bmc_address="192.0.2.2")}
+    monkeypatch.setattr(checks_on_nodes, "inspect_nodes", lambda *_: Inspection([], facts, set(), {}))
+    monkeypatch.setattr(fencing_reset, "gather", lambda _: Evidence())
+    monkeypatch.setattr(cluster_fence_test, "check_all_devices", lambda *_: test)
+    result = nodes.crm("cluster fence-test --reset n2", agree=True)
+    assert result.failed
+    assert "f2 would reset n1 instead of n2" in result.err
