@@ -11,7 +11,14 @@ from ipc.system.waiting import wait_for
 from ocf.agent import AgentError, Exit, fail
 from ocf.postgres import config_copy, supervision, sync_rules, upkeep
 from ocf.postgres.instance import FULL_CHECK_S, Instance
-from ocf.postgres.promotion_rules import HOLDER_SCORE, NEVER, PRIMARY_SCORE, after_promotion, after_restart
+from ocf.postgres.promotion_rules import (
+    HOLDER_SCORE,
+    NEVER,
+    PRIMARY_SCORE,
+    after_promotion,
+    after_restart,
+    may_restart_unrecorded,
+)
 from ocf.postgres.queries import PrimaryStatus, QueryError
 from ocf.postgres.records import Position, Record, Report, State, slot_name
 from ocf.postgres.server import growing_pause
@@ -73,6 +80,8 @@ def _record_promotion(instance: Instance) -> Record:
                 fail(Exit.GENERIC, f"not promoted: {verdict.reason or 'the instance may lack acknowledged commits'}")
             record = cluster.record
             if record is not None and can_resume(instance):
+                if may_restart_unrecorded(cluster.state):
+                    return record
                 record = after_restart(record)
             else:
                 memory.resumes_with = None

@@ -192,6 +192,16 @@ def after_unsupervised_run(record: Record, node: str, reports: Mapping[str, Repo
     return record if changed == record else replace(changed, generation=record.generation + 1)
 
 
+def may_restart_unrecorded(state: ClusterState) -> bool:
+    """Return whether the primary may continue its timeline without a write, because its only peer is not fenced yet.
+
+    No write could be final. It is not needed either: the peer must fence this node before it is promoted, and that
+    deletes the reports that the write would have outdated.
+    """
+    present = [node for node in state.nodes.values() if node.is_present and not node.is_remote]
+    return state.is_quorate and state.accepts_changes and not state.is_only_partition and len(present) == 1
+
+
 def after_restart(record: Record) -> Record:
     """Return the record that must be final before the primary continues its timeline. It keeps all holders."""
     return replace(record, generation=record.generation + 1)

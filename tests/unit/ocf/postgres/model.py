@@ -303,21 +303,25 @@ class Model:
 
     def promote(self, node):
         """Act as a scheduler that ignores scores. Only fencing and the agent's own check restrain it."""
-        if self.primary or self.isolated or not node.report or not node.data:
+        if self.primary or not node.report or not node.data:
             return
         record, score = node.cib[1], self.verdict(node).score
         token, names = node.resumes_with or ("", "")
         resumes = score == promotion_rules.PRIMARY_SCORE and token == node.token and node.data.lineage == record.lineage
+        is_unrecorded = resumes and promotion_rules.may_restart_unrecorded(self.state(node))
+        if self.isolated and not is_unrecorded:
+            return
         if resumes:
             promoted = promotion_rules.after_restart(record)
         else:
             promoted = promotion_rules.after_promotion(record, node.name, node.token, "7")
             node.resumes_with = None
-        if score == promotion_rules.NEVER or not self.write(node, promoted):
+        if score == promotion_rules.NEVER or not (is_unrecorded or self.write(node, promoted)):
             return
         if not self.is_intact(node):
             raise LostCommit(f"{node.name} was promoted with the record {record}")
         self.seen["restart in place" if resumes else f"promotion with score {score}"] += 1
+        self.seen["restart beside an unfenced peer"] += is_unrecorded
         if not resumes:
             node.data = replace(node.data, history=(*node.data.history, node.data.wal.end), lineage=record.lineage)
             names = sync_rules.standby_names((), self.mode)

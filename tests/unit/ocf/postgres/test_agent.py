@@ -164,6 +164,18 @@ def test_a_failed_restart_of_the_primary_leaves_the_standby_in_charge(pair):
     assert b.sql("select count(*) from t") == "1"
 
 
+def test_a_crashed_primary_restarts_while_its_standby_is_not_fenced_and_still_waits_for_it(pair):
+    a, b = pair.nodes
+    record, waits_for = pair.record, a.sql("show synchronous_standby_names")
+    b.act("stop")
+    pair.lost.add("b")
+    os.kill(int((a.data / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)
+    assert [a.act(action) for action in ("demote", "stop", "start", "promote")] == [Exit.OK] * 4
+    assert a.check() == Exit.OK
+    assert a.sql("select pg_is_in_recovery()") == "f"
+    assert (pair.record, a.sql("show synchronous_standby_names")) == (record, waits_for)
+
+
 def test_a_rewind_keeps_the_removed_wal_and_the_node_s_settings(pair):
     a, b = pair.nodes
     b.act("stop")

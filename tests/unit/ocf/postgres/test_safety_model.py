@@ -31,6 +31,7 @@ def test_no_commit_is_lost_and_redundancy_returns(mode, seeds):
         "interrupted repair",
         "the fenced half's CIB won",
         "restart in place",
+        "restart beside an unfenced peer",
         *promotions,
     }
 
