@@ -86,6 +86,11 @@ class PowerAnswers:
         series = self._find(device, target)
         return series is not None and series.state is PowerState.OFF and series.is_fresh(now)
 
+    def is_on(self, device: Device, target: str, now: Milliseconds) -> bool:
+        """Return whether the device has just reported `target` as on."""
+        series = self._find(device, target)
+        return series is not None and series.state is PowerState.ON and series.is_fresh(now)
+
     def is_repeatedly_off(self, device: Device, target: str) -> bool:
         """Return whether the device's last two answers about `target` were both "off"."""
         series = self._find(device, target)

@@ -14,7 +14,7 @@ from stonith.device import Device
 from stonith.device_bars import DeviceBars, describe_bar, power_source
 from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
-from stonith.events import FencerEffect, PowerTested, SendFencer, TargetDown
+from stonith.events import FencedAlive, FencerEffect, PowerTested, SendFencer, TargetDown
 from stonith.fencing_plan import Alternative, configured_device_sets
 from stonith.history import FencingHistory
 from stonith.host_mapping import may_fence
@@ -59,10 +59,8 @@ class PowerWatch:
         """The nodes whose devices have proved during their current silence that they are off."""
         self._reported: set[str] = set()
         """The silent members that were reported as `TargetDown`."""
-        self._own_answers: set[str] = set()
-        """This node's own BMC devices that have answered during the silence of its only peer."""
-        self._swapped: dict[str, str] = {}
-        """For a peer, this node's own BMC device that began to report "off" when that peer fell silent."""
+        self._own_states: dict[str, PowerState] = {}
+        """The answers of this node's own BMC devices since all other members fell silent."""
 
     # Configuration and membership
 
@@ -74,7 +72,6 @@ class PowerWatch:
                 self.answers.forget_device(device.id)
         self._on = {source: each for source, each in self._on.items() if source.device in self._devices}
         self._levels.clear()
-        self._swapped.clear()
         self.bars.configure(self._registry.devices)
         self._polls.restart()
 
@@ -104,8 +101,7 @@ class PowerWatch:
         self.answers.forget_target(name)
         self._off.discard(name)
         self._reported.discard(name)
-        self._swapped.pop(name, None)
-        self._own_answers.clear()
+        self._own_states.clear()
 
     # Polls
 
@@ -120,7 +116,8 @@ class PowerWatch:
             if is_down and name not in self._reported:
                 self._reported.add(name)
                 self._out.append(TargetDown(name, self._lives.get(name, 0)))
-        wanted = self._wanted_queries()
+        wanted = [*self._own_queries(), *self._wanted_queries()]
+        self._check_own_state(now)
         targets = job_targets | self._history.pending_targets() if wanted else ()
         blocked = {device.id for device, _ in wanted if any(may_fence(device, target) for target in targets)}
         place = sum(name < self._node for name in self._members)
@@ -128,6 +125,36 @@ class PowerWatch:
         urgent = (*self._silent, self._node) if self._silent else ()
         for device, target in self._polls.advance(wanted, urgent, blocked, first_at, now):
             self._publish(device, target, self._lives.get(target, 0), PowerState.ASKED, 0, now)
+
+    def _own_queries(self) -> list[tuple[Device, str]]:
+        """Return the BMC devices to ask about this node. Each is asked once, to leave it free for a real fencing."""
+        if not self._registry.configuration.watches_power or not 0 < len(self._silent) == len(self._members) - 1:
+            return []
+        own = {device.id: device for level in self._levels_of(self._node) for device in level if is_bmc(device)}
+        return [
+            (device, self._node)
+            for device in own.values()
+            if device.id not in self._own_states and self._registry.reports_power(device)
+            if not self.bars.is_barred(device, self._node)
+        ]
+
+    def _check_own_state(self, now: Milliseconds) -> None:
+        """Give up if this node is isolated and its BMC says "off", because the others are about to trust that answer.
+
+        The only peer takes nothing over if it is off itself.
+        """
+        device = next((name for name, state in self._own_states.items() if state is PowerState.OFF), None)
+        if device is None or not self._silent:
+            return
+        peer = self._silent[0]
+        bmcs = (each for each in self._devices.values() if is_bmc(each))
+        if len(self._members) > 2 or any(self.answers.is_on(each, peer, now) for each in bmcs):
+            self._own_states[device] = PowerState.DOWN
+            reason = (
+                f"its own fence device {device} reports it as off, so the other nodes may start its resources. "
+                "The BMC is faulty, or the device has the address of another node's BMC"
+            )
+            self._out.append(FencedAlive(reason))
 
     def _wanted_queries(self) -> list[tuple[Device, str]]:
         if not self._registry.configuration.watches_power or not self._devices:
@@ -152,9 +179,6 @@ class PowerWatch:
             for bar in self.bars.active
             if bar.target not in self._members and is_watched(bar.target)
         }
-        if self._silent and len(self._members) == 2:
-            own = (device for level in self._levels_of(self._node) for device in level if is_bmc(device))
-            wanted |= {(device.id, self._node): device for device in own if device.id not in self._own_answers}
         return [(device, name) for (_, name), device in wanted.items() if self._registry.reports_power(device)]
 
     def _levels_of(self, target: str) -> list[list[Device]]:
@@ -179,16 +203,10 @@ class PowerWatch:
         if state.is_answer:
             self.answers.record_duration(run.device.id, run.took_ms(now))
         if run.purpose == "poll" and run.target == self._node:
-            self._own_bmc_answered(run.device, state)
+            self._own_states[run.device.id] = state
         elif run.purpose == "poll" or run.target not in self._members:
             self._publish(run.device, run.target, life, state, run.took_ms(now), now)
             self._check_off(run.device, run.target, now)
-
-    def _own_bmc_answered(self, device: Device, state: PowerState) -> None:
-        """Suspect swapped addresses if this node's BMC went off just as its peer fell silent."""
-        self._own_answers.add(device.id)
-        if state is PowerState.OFF and not self.bars.is_barred(device, self._node):
-            self._swapped |= dict.fromkeys(self._silent, device.id)
 
     def _is_one_of_several(self, device: Device, target: str) -> bool:
         return all(len(level) > 1 for level in self._levels_of(target) if device in level)
@@ -303,17 +321,6 @@ class PowerWatch:
             is_unanswered = any(self.answers.is_unanswered(device, target, now) for device in devices)
             return 2 if is_unanswered and not any(device.only_listens for device in devices) else 1
 
-        devices = [step.device for each in plan for step in each]
-        reasons = {each.id: reason for each in devices if (reason := self._why_unusable(each, target, now))}
-        usable = [each for each in plan if not any(step.device.id in reasons for step in each)]
-        return sorted(usable, key=rank), list(reasons.values())
-
-    def _why_unusable(self, device: Device, target: str, now: Milliseconds) -> str:
-        if self.bars.is_barred(device, target):
-            return describe_bar(device.id, target)
-        if target in self._swapped and is_bmc(device) and not self.answers.is_off(device, target, now):
-            return (
-                f"{device.id} is not used to fence {target}, because its address is probably swapped with that of "
-                f"{self._swapped[target]}, which reported {self._node} as off when {target} fell silent"
-            )
-        return ""
+        barred = {step.device.id: None for each in plan for step in each if self.bars.is_barred(step.device, target)}
+        usable = [each for each in plan if not any(step.device.id in barred for step in each)]
+        return sorted(usable, key=rank), [describe_bar(device, target) for device in barred]

@@ -127,6 +127,19 @@ def test_a_bar_outlasts_a_reboot(layout):
     assert [bar[:2] for bar in case.passive.controller.core.keepalive().barred] == [("bmc-n2", "n2")]
 
 
+@pytest.mark.parametrize("layout", ["pair", "three", "pair@corosync"])
+def test_a_bmc_that_fails_just_before_a_partition_causes_no_double_start(layout):
+    case = Case(layout)
+    case.cluster.power.wrongly_off.add("n2")
+    for name in set(case.setup.members) - {"n2"}:
+        case.cluster.network.cut("n2", name)
+        case.cluster.network.cut(name, "n2")
+    trace = case.after(40_000)
+    assert "reports it as off" in trace, trace
+    assert "app" in case.passive.resources.active, trace
+    assert case.failures == {}, trace
+
+
 def test_a_stalled_ring_starts_the_queries():
     case = Case("pair@corosync")
     case.active.power_off("by hand")

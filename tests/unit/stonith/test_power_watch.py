@@ -8,6 +8,7 @@ from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,
     DevicesChanged,
+    FencedAlive,
     FenceRequested,
     FencerMembers,
     FencingDone,
@@ -385,13 +386,28 @@ def test_the_status_time_ignores_one_outlier(durations, longest):
     assert answers.status_ms(device("pdu")) == longest
 
 
-@pytest.mark.parametrize(("is_barred_before", "commands"), [(False, []), (True, [("bmc-n2", "off")])])
-def test_a_pair_does_not_use_a_bmc_whose_address_is_swapped(is_barred_before, commands):
-    bmcs = (device(f"bmc-{name}", "fence_ipmilan", name) for name in ("n1", "n2"))
-    site = Site(*bmcs, count=2, says={"bmc-n1": OFF} if is_barred_before else {})
+@pytest.mark.parametrize(
+    ("count", "now_off", "gives_up"),
+    [
+        (2, ("bmc-n1",), True),
+        (3, ("bmc-n1",), True),
+        (2, (), False),
+        (2, ("bmc-n1", "bmc-n2"), False),
+    ],
+)
+def test_an_isolated_node_gives_up_if_its_own_bmc_says_off(count, now_off, gives_up):
+    names = [f"n{number}" for number in range(1, count + 1)]
+    site = Site(*(device(f"bmc-{name}", "fence_ipmilan", name) for name in names), count=count)
     site.log.clear()
-    switched_off(site, "bmc-n1", after_ms=10_000)
+    site.says |= dict.fromkeys(now_off, OFF)
+    site.silence(*names[1:])
+    site.run(200)
+    assert len(site.seen(FencedAlive)) == gives_up
+    site.run(10_000)
     assert [each.device for each in site.seen(RunAgent, "n1")].count("bmc-n1") == 1
-    site.view("n1")
-    assert site.fence() == commands
-    assert any("probably swapped" in each.reason for each in site.seen(FencingDone)) != is_barred_before
+
+
+def test_an_isolated_node_ignores_its_barred_bmc():
+    site = Site(*(device(f"bmc-{name}", "fence_ipmilan", name) for name in ("n1", "n2")), count=2, says={"bmc-n1": OFF})
+    switched_off(site)
+    assert not site.seen(FencedAlive)
