@@ -175,11 +175,11 @@ def how_often_fencing_is_tried_in_half_a_minute(setting):
     return len(cluster.told("fence.ordered"))
 
 
-@effect("cluster", "priority-fencing-delay", {None: [0], "15s": [15]})
+@effect("cluster", "priority-fencing-delay", {None: [48], "15s": [63]})
 def when_the_node_with_the_more_important_part_is_fenced(setting):
     cluster = Watched(f"{FENCED}; option {setting}; {A} meta priority=1; location l a 50 n2", ("n1", "n2")).up()
-    cluster.crash_and_view("n2", detect_ms=0)
-    cluster.run(20_000)
+    cluster.install("n1", lost=("n2",))  # A node that is off would get no delay.
+    cluster.run(100_000)
     return cluster.fenced(since=2020)
 
 
