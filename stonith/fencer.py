@@ -412,11 +412,17 @@ class Fencer:
         if not self._device_registry.configuration.concurrent and not all(job.is_answered for job in running):
             return None
         busy = [job.target.lower() for job in running]
+        # Two members that fence each other would both lose power.
+        own = (job for job in running if job.stage is JobStage.FORWARDED and self._fences_this_node(job))
+        busy += [job.asked[-1].lower() for job in own]
         queued = (job for job in self._jobs.values() if job.stage is JobStage.QUEUED)
         return next((job for job in queued if job.target.lower() not in busy), None)
 
+    def _fences_this_node(self, job: FencingJob) -> bool:
+        return is_same_node(job.target, self._node) and job.action != "on"
+
     def _start(self, job: FencingJob) -> None:
-        if is_same_node(job.target, self._node) and job.action != "on":
+        if self._fences_this_node(job):
             job.problems.append("a node cannot fence itself")
             self._forward(job)
             return
@@ -563,6 +569,11 @@ class Fencer:
             if member not in (self._node, *job.asked) and (job.action == "on" or not is_same_node(member, job.target))
         ]
         others = [name for name in others if job.action == "on" or self._power.bars.are_known_to(name, job.target)]
+        if self._fences_this_node(job):
+            started = (each for each in self._jobs.values() if each.stage is not JobStage.QUEUED)
+            targets = {each.target for each in started if each.action != "on"}
+            job.problems += [f"{name} is being fenced itself" for name in others if name in targets]
+            others = [name for name in others if name not in targets]
         # Only `on` is ever forwarded to the target. Try it first, because some devices can unfence only from there.
         others.sort(key=lambda member: not is_same_node(member, job.target))
         if not job.local or not others:

@@ -261,3 +261,16 @@ def test_ipmi_reports_the_power_off_before_its_default_wait(parameters, power_wa
     if not parameters:
         bench.wait("pause")
     assert (bench.now, bench.run().action) == (0 if parameters else 2000, "on")
+
+
+def test_two_members_never_fence_each_other_on_request():
+    first, second = Bench(), Bench()
+    for bench, targets in ((first, ("n2", "n1")), (second, ("n1", "n2"))):
+        bench.configure(static("pdu", "n1 n2"))
+        bench.give(BACK)
+        bench.give(*(FenceRequested(number, name, "off", 60_000, "admin", WALL) for number, name in enumerate(targets)))
+    assert first.run().action == "off"
+    assert [(each.target, each.ok) for each in first.done()] == [("n1", False)]
+    assert "n2 is being fenced itself" in first.done()[0].reason
+    assert second.asked()
+    assert not second.runs()
