@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from msgspec.structs import replace
@@ -79,7 +80,8 @@ def describe_measurement(target: str, measured: Measurement) -> Iterator[str]:
         f"{measured.wait_ms / 1000:.0f} s ({measured.unmeasured_wait_ms / 1000:.0f} s without a measurement)"
     )
     if not measured.is_peer_measured:
-        yield f"to measure the fence device of {peer} too, run on {target}: crm cluster fence-test --reset {peer}"
+        command = f"crm cluster fence-test --reset {shlex.quote(peer)}"
+        yield f"to measure the fence device of {peer} too, run on {target}: {command}"
 
 
 def _step(fate: Fate) -> str:
