@@ -25,6 +25,7 @@ def clicks(window: Window, *controls: str) -> None:
 def fill(window: Window, fields: dict[str, str]) -> None:
     for name, text in fields.items():
         window.tell(f"document.querySelector('[name=\"{name}\"]').focus()")
+        window.tell("document.activeElement.select()")
         window.type(text)
 
 
