@@ -467,6 +467,8 @@ class Fencer:
     def _proceed(self, job: FencingJob, outcome: Outcome) -> None:
         """Take the step that follows the outcome of a job's attempt."""
         match outcome:
+            case Outcome.PENDING if job.race is not None:
+                self._record_wait(job)
             case Outcome.FENCED:
                 assert job.attempt is not None
                 self._finish(job, ok=True, device=",".join(job.attempt.devices), by=self._node, reason="")
@@ -661,6 +663,16 @@ class Fencer:
         """Record in the history which node and device are executing the job."""
         if job.local:
             job.record = replace(job.record, executed_by=by, device=device)
+            self._history.publish(job.record)
+
+    def _record_wait(self, job: FencingJob) -> None:
+        """Record in the history how long a job waits for its turn in a fence race."""
+        reason = ""
+        if job.stage is JobStage.DELAYING and job.wait is not None and job.wait.until - job.wait.began > job.grace_ms:
+            wait_s = (job.wait.until + self._wall_ahead_ms) // 1000 - job.record.asked_at
+            reason = f"starts {wait_s} s after the request, so that the nodes cannot power each other off"
+        if job.local and bool(reason) != bool(job.record.reason):
+            job.record = replace(job.record, reason=reason)
             self._history.publish(job.record)
 
     def _forward_request(self, job: FencingJob) -> ForwardRequest:

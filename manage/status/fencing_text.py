@@ -38,10 +38,10 @@ def fencing_line(record: FencingView) -> str:
     """Describe a fencing action in one line."""
     verb = {"off": "turning off", "on": "turning on"}.get(record.action, record.action)
     origin = f"client={record.client}, origin={record.origin}"
-    if not record.state.is_over:
-        return f"{verb} of {record.target} pending: {origin}"
-    result = "successful" if record.state.succeeded else record.state.value
     reason = f" ({record.reason})" if record.reason else ""
+    if not record.state.is_over:
+        return f"{verb} of {record.target} pending: {origin}{reason}"
+    result = "successful" if record.state.succeeded else record.state.value
     by = f"delegate={record.executed_by}, " if record.executed_by else ""
     done = "completed" if record.state.succeeded else record.state.value
     return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{format_timestamp(record.when)}'"

@@ -104,6 +104,14 @@ def test_a_command_waits_for_the_rejoin_and_for_a_window(race, requested_at, off
     assert acts_at(racing(race, now=requested_at)) == off_at
 
 
+def test_the_history_shows_the_wait_for_a_window():
+    bench = racing(OTHER)
+    bench.answer(0)
+    assert bench.fencer.records()[0].reason.startswith("starts 30 s after the request")
+    acts_at(bench)
+    assert not bench.fencer.records()[0].reason
+
+
 def test_a_slow_query_is_no_outage_and_does_not_use_up_the_window():
     assert acts_at(racing(OTHER), query_ms=8000) == SECOND_OPENS
 
