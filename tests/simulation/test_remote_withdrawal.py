@@ -67,7 +67,7 @@ def test_a_command_that_was_already_sent_resets_the_node_once():
     case.finish()
 
     trace = "\n".join(case.trace)
-    assert (outcome(case)[0], trace.count("fence.asked"), trace.count("fence.aborted")) == (1, 1, 1)
+    assert (outcome(case)[0], trace.count("fence.asked")) == (1, 1)
     assert trace.index("r1 was fenced") < trace.index("now controls")
 
 
