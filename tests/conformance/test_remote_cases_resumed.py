@@ -35,7 +35,10 @@ OTHERWISE = {
         {"", "FAKE1", "FAKE2", "FAKE6", "rhel7-auto4"},
         "the lost remote node answers before it is fenced, so it reconnects and keeps its resources",
     ),
-    "year-2038": ({"ip-172.17.1.14"}, _BACK),
+    "year-2038": (
+        {"ip-10.0.0.110"},
+        "the scheduler runs again during the fencing, and takes another node of equal score",
+    ),
     "remote-orphaned": (
         {""},
         "a member that was lost while it left is fenced: its history may lack what was in flight",
