@@ -28,7 +28,7 @@ _KDUMP_MS_DEFAULT = 60_000
 
 
 class DeviceSpeed(NamedTuple):
-    """What is known about the speed of a fence device. None means that a time has not been measured."""
+    """A fence device's metadata and measured times. None means that a time has not been measured."""
 
     metadata: FenceAgentMetadata = ASSUMED
     status_ms: int | None = None

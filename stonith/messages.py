@@ -126,7 +126,7 @@ class PowerSource(msgspec.Struct, frozen=True):
 
 
 class PowerState(StrEnum):
-    """What a member has learned about a node's power from one device."""
+    """A node's power state, as one device reported it to a member."""
 
     ASKED = "asked"
     """The first query about a silent node has started."""

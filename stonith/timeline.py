@@ -91,7 +91,7 @@ class Timeline(Struct, frozen=True):
     msgwait_s: int = 0
     """The longest msgwait of the SBD disks, or 0 if it is unknown."""
     speed_of: Callable[[Device, str], DeviceSpeed] = _unmeasured
-    """Returns what is known about a device and a target."""
+    """Returns a device's metadata and measured times for a target."""
 
     @property
     def shortest_sbd_timeout_s(self) -> int:

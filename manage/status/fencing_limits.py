@@ -42,7 +42,7 @@ class PowerOffTime(Struct, frozen=True):
 
 
 class SetupAdvice(Struct, frozen=True):
-    """What a user should know about new fence devices. The texts are empty if they do not apply."""
+    """The limits of a new fencing setup. The texts are empty if they do not apply."""
 
     power_loss: str
     slow_failover: tuple[str, ...]

@@ -70,7 +70,7 @@ def test_a_partition_that_ended_without_a_reset_does_not_decide_the_next_one():
 
 @pytest.mark.parametrize(("layout", "pause_s"), [("pair+off20", 44), ("pair@corosync+off20", 58)])
 def test_a_holder_that_was_paused_beyond_its_window_sends_no_command(layout, pause_s):
-    """It resumes while its peer's command is under way."""
+    """The holder resumes while its peer's command is under way."""
     case = settled(layout)
     assert (harms(case, "paused", pause_s), boots(case)) == (set(), {"n1": 1, "n2": 2}), "\n".join(case.trace)
 
