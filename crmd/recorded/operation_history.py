@@ -110,15 +110,19 @@ def may_run(entries: tuple[HistoryEntryView, ...]) -> bool:
     return (last.operation, last.rc) not in (("stop", OcfExit.OK), ("monitor", OcfExit.NOT_RUNNING))
 
 
+def _last_single_result(entries: tuple[HistoryEntryView, ...]) -> HistoryEntryView | None:
+    return max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
+
+
 def runs(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Return whether a resource's last non-recurring result on a node shows it as running."""
-    last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
+    last = _last_single_result(entries)
     return last is not None and last.operation != "stop" and last.rc in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)
 
 
 def is_promoted(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Return whether a resource's last non-recurring result on a node shows it as promoted."""
-    last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
+    last = _last_single_result(entries)
     return last is not None and last.rc == (OcfExit.OK if last.operation == "promote" else OcfExit.RUNNING_PROMOTED)
 
 
@@ -131,5 +135,5 @@ def ends_with_failure(entries: tuple[HistoryEntryView, ...]) -> bool:
 
 def has_failed_stop(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Return whether a resource's last non-recurring result on a node is a failed stop."""
-    last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
+    last = _last_single_result(entries)
     return last is not None and last.operation == "stop" and last.rc not in (OcfExit.OK, OcfExit.UNKNOWN)
