@@ -65,6 +65,8 @@ _PACKAGES = (
     "pacemaker pacemaker-cli-utils corosync crmsh resource-agents openssh-server csync2 cpio sudo iputils-ping "
     "corosync-qdevice corosync-qnetd"
 )
+_BMC_RESPONSE_S = 1.0
+"""The time from an `off` command until a BMC reports "off"."""
 _STAGGER_S = 7
 """The interval between the first faults of parallel clusters, so that their failovers do not compete for the CPUs."""
 _SHOW_SETTINGS = """\
@@ -224,6 +226,9 @@ def hardware_of(cluster: Cluster) -> Iterator[Hardware]:
     with ExitStack() as stack:
         site = stack.enter_context(machines(count, packages=["openssh-server"], kind=BenchmarkNode))
         devices = stack.enter_context(bmcs.simulated_bmcs(site.lab, site.names[: cluster.nodes], boot_nodes=False))
+        for bmc in devices.values():
+            bmc.latency_s = _BMC_RESPONSE_S / 2
+            bmc.status_delay_s = _BMC_RESPONSE_S
         pdu = stack.enter_context(closing(Pdu(site.lab, devices))) if cluster.has_pdu else None
         yield Hardware(site, devices, pdu, site.names[-1] if count > cluster.nodes else "")
 

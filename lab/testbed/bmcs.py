@@ -52,7 +52,10 @@ class Bmc:
     def __init__(self, lab: Lab, name: str, address: str, *, boots_node: bool) -> None:
         self.address = address
         self.latency_s = 1.0
-        """The time from an `off` command until the power drops."""
+        """The time from an `off` command until the node's processes are killed."""
+        self.status_delay_s = 0.0
+        """The shortest time from an `off` command until the status is "off". The kernel needs a varying time to end a
+        node, so an exact response time requires a delay above `latency_s`."""
         self.commands: list[PowerCommand] = []
         self._lab = lab
         self._node = lab[name]
@@ -122,8 +125,11 @@ class Bmc:
                 if action := _POWER_COMMANDS.get(request):
                     self._executions.append(self._relay.submit(self._execute, action))
                     self.commands.append(PowerCommand(boottime(), action))
-                reply = f"power:{int(self.has_power)}" if request == "get power" else ""
+                reply = f"power:{int(self._reports_on())}" if request == "get power" else ""
                 os.write(self._replies, f"{reply}\n".encode())
+
+    def _reports_on(self) -> bool:
+        return self.has_power or "off" in self.actions(boottime() - self.status_delay_s)
 
     def _execute(self, action: str) -> None:
         if action == "off":
