@@ -46,9 +46,26 @@ _POSTGRESQL: tuple[tuple[str, str, Callable[[WalStatus], int | None]], ...] = (
 
 
 def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
-    """Render all metrics. Raises Failure."""
-    status, document = snapshot.status, snapshot.reading.document
+    """Render all metrics. The cluster's state is omitted while the controller does not respond. Raises Failure."""
     contact, drbd = snapshot.contact, _drbd_resources(disks)
+    is_lost = contact is not None and contact.is_lost
+    lines = [
+        *(() if is_lost else _cluster_state(snapshot)),
+        *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
+        *_health(snapshot),
+    ]
+    if disks is not None and disks.sbd is not None:
+        lines += _sbd(disks.sbd)
+    if disks is not None and disks.drbd is not None:
+        lines += _drbd(drbd or [], disks.split_brains)
+    if contact is not None:
+        text = "Time of the last response from this node's controller"
+        lines += _family("pacekeeper_seen_timestamp_seconds", text, [({}, str(contact.seen))], prefix="")
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _cluster_state(snapshot: Snapshot) -> list[str]:
+    status, document, contact = snapshot.status, snapshot.reading.document, snapshot.contact
     lines = [
         *_family("corosync_quorate", "Whether the cluster is quorate", [_flag(status.summary.coordinator.quorate)]),
         *_family("pacemaker_nodes", "Node status; one sample for each state", _nodes(status)),
@@ -58,27 +75,18 @@ def metrics(snapshot: Snapshot, disks: Disks | None = None) -> str:
         *_family("pacemaker_migration_threshold", "The migration threshold by node and resource", _thresholds(status)),
         *_family("pacemaker_location_constraints", "Scores of location constraints", _locations(document)),
         *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
-        *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
         *_services(snapshot.brief_status),
-        *_health(snapshot),
         *_failover(snapshot),
         *_replication(snapshot),
         *_fencing(status),
     ]
-    if contact is not None and contact.messaging is not None and not contact.is_lost:
+    if contact is not None and contact.messaging is not None:
         lines += _messaging(contact.messaging, {node.name: node.id for node in status.nodes})
-    if disks is not None and disks.sbd is not None:
-        lines += _sbd(disks.sbd)
-    if disks is not None and disks.drbd is not None:
-        lines += _drbd(drbd or [], disks.split_brains)
     if written := parsedate(document.root.get("cib-last-written", "")):
         at = datetime(*written[:6], tzinfo=snapshot.reading.zone).timestamp()
         text = "Time of the last configuration change"
         lines += _family("pacemaker_config_last_change", text, [({}, str(int(at)))], "counter")
-    if contact is not None:
-        text = "Time of the last response from this node's controller"
-        lines += _family("pacekeeper_seen_timestamp_seconds", text, [({}, str(contact.seen))], prefix="")
-    return "".join(f"{line}\n" for line in lines)
+    return lines
 
 
 Sample = tuple[dict[str, str], str]

@@ -1,7 +1,7 @@
 # Prometheus alert rules for Pacekeeper. See 'crm help manual metrics'.
 #
 # Use one job for each cluster, with a name that starts with "pacekeeper".
-# A node whose controller is down exports old values, so the rules ignore its other metrics.
+# A node whose controller is down does not know the cluster's state, so the rules ignore its other metrics.
 groups:
   - name: pacekeeper
     rules:
