@@ -228,7 +228,7 @@ class _Parser(msgspec.Struct):
                     "each address and mount point in only one group",
                 )
                 other = self.disks.setdefault(device, (group, where))
-                if other[0] != group and _is_disk(device):
+                if other[0] != group and is_disk(device):
                     expected = "each disk in only one group, so that two nodes never mount it at the same time"
                     self.report("error", where, f"already used on line {other[1]}", device, expected)
             case Script(text=text):
@@ -329,7 +329,7 @@ def _address6(word: str, line: int) -> Script:
     return Script(line, word, "IPv6addr", (spec,))
 
 
-def _is_disk(device: str) -> bool:
+def is_disk(device: str) -> bool:
     """Return whether `device` is a block device, whose file system is corrupted if two nodes mount it."""
     return device.startswith(("/dev/", "LABEL=", "UUID=", "-L", "-U"))
 

@@ -5,7 +5,7 @@ group fails back to that node. With `off`, stickiness is INFINITY and the group 
 """
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import count
 from pathlib import Path
 from typing import Literal
@@ -15,7 +15,7 @@ import msgspec
 from cib.requests import Request
 from cib.typed_views.empty_cib import empty_document
 from crmd.classic_import.fencing import FencingProblem, FoundDevice, convert_line, only_on
-from crmd.classic_import.haresources import Resource, ResourceLine, ServiceAddress
+from crmd.classic_import.haresources import Resource, ResourceLine, Script, ServiceAddress, is_disk
 from crmd.classic_import.import_plan import (
     ImportPlan,
     OnlyOn,
@@ -36,6 +36,7 @@ PREFERENCE = "100"
 MARK = "haresources-imported"
 """The cluster property that records the import. It prevents a second import after all resources are deleted."""
 _ALIAS_LENGTH_MAX = 15
+_STORAGE_SCRIPTS = ("LVM", "Raid1", "drbddisk")
 
 
 class LegacySettings(msgspec.Struct, frozen=True):
@@ -99,14 +100,15 @@ def plan_import(
     devices = _devices(settings, unique, constraints, problems, warnings)
     if problems:
         raise ImportRefused(problems)
+    disks = [each.text for line in lines for each in line.resources if _uses_disk(each)]
     if not devices:
-        warnings.extend(_risks(groups))
+        warnings.append(_without_device(disks))
     return ImportPlan(
         nodes=settings.nodes,
         groups=tuple(groups),
         devices=devices,
         constraints=tuple(constraints),
-        properties=(("stonith-enabled", "true" if devices else "false"), (MARK, "true")),
+        properties=(("stonith-enabled", "true" if devices or disks else "false"), (MARK, "true")),
         stickiness="INFINITY" if settings.auto_failback == "off" else "0",
         warnings=tuple(warnings),
         source=file_digest(lines),
@@ -199,24 +201,25 @@ def _with_bmc_owner(found: FoundDevice, nodes: Sequence[str]) -> PlannedPrimitiv
     return primitive
 
 
-def _risks(groups: Iterable[PlannedGroup]) -> list[str]:
-    """Return the warnings for an import without a fence device."""
-    shared = [
-        f"{member.id} ({dict(member.parameters).get('device', '')})"
-        for group in groups
-        for member in group.members
-        if member.type == "Filesystem"
-    ]
-    texts = [
+def _uses_disk(resource: Resource) -> bool:
+    """Return whether a resource activates storage that is corrupted if two nodes use it."""
+    if not isinstance(resource, Script):
+        return False
+    return resource.name in _STORAGE_SCRIPTS or (resource.name == "Filesystem" and is_disk(resource.arguments[0]))
+
+
+def _without_device(disks: Sequence[str]) -> str:
+    """Return the warning for an import without a fence device."""
+    if disks:
+        return (
+            f"ha.cf has no stonith line, so no resource starts or fails over: without fencing, two nodes could use "
+            f"{', '.join(disks)} at the same time and corrupt the data. Run 'crm cluster fence-setup', or accept "
+            "that risk with 'crm configure property stonith-enabled=false'"
+        )
+    return (
         "ha.cf has no stonith line, so fencing is off (stonith-enabled=false). An isolated node is "
         "assumed to be down, and its services then run twice (split brain)"
-    ]
-    if shared:
-        texts.append(
-            f"without fencing, two nodes can mount {', '.join(shared)} at the same time, which corrupts "
-            "a shared disk; configure a fencing device"
-        )
-    return texts
+    )
 
 
 def _unique_names() -> Callable[[str], str]:

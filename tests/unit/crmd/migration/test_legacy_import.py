@@ -65,7 +65,7 @@ def test_the_line_of_a_web_cluster_becomes_a_group_that_prefers_its_node() -> No
         " op monitor interval=10s timeout=30s",
         "group group_node1 vip_172_16_20_100 fs_var_www_html httpd",
         "location group_node1_prefers_node1 group_node1 100: node1.example.com",
-        "property stonith-enabled=false haresources-imported=true",
+        "property stonith-enabled=true haresources-imported=true",
         "rsc_defaults resource-stickiness=0",
     ]
 
@@ -75,9 +75,19 @@ def test_auto_failback_sets_the_stickiness(auto_failback: Literal["on", "off", "
     assert imported(WEB, auto_failback).stickiness == stickiness
 
 
-def test_without_a_stonith_line_the_shared_filesystem_is_named_in_a_warning() -> None:
-    _, warning = imported(WEB).warnings
-    assert "two nodes can mount fs_var_www_html (/dev/sdb1) at the same time" in warning
+@pytest.mark.parametrize(
+    "disk", ["Filesystem::/dev/sdb1::/srv::ext4", "Filesystem::LABEL=a::/srv", "LVM::vg", "drbddisk"]
+)
+def test_fencing_stays_enabled_for_a_disk_without_a_stonith_line(disk: str) -> None:
+    plan = imported(f"node1.example.com 10.0.0.9 {disk} httpd\n")
+    assert ("stonith-enabled", "true") in plan.properties
+    assert f"two nodes could use {disk} at the same time" in plan.warnings[-1]
+
+
+def test_fencing_is_disabled_without_a_stonith_line_or_a_disk() -> None:
+    plan = imported("node1.example.com 10.0.0.9 Filesystem::10.0.0.33:/web::/srv::nfs httpd\n")
+    assert ("stonith-enabled", "false") in plan.properties
+    assert "fencing is off" in plan.warnings[-1]
 
 
 def test_resource_d_takes_precedence_over_init_d_and_gets_positional_arguments() -> None:
@@ -269,7 +279,7 @@ def test_the_import_goes_into_an_empty_cib_as_one_change() -> None:
     applied = apply_requests(document, requests(imported(WEB)))
     assert applied.patch is not None
     assert [node.uname for node in nodes(document)] == list(NODES)
-    assert not cluster_options(document).stonith_enabled
+    assert cluster_options(document).stonith_enabled
     assert [(resource.id, resource.container) for resource in resources(document)] == [
         ("vip_172_16_20_100", "group_node1"),
         ("fs_var_www_html", "group_node1"),
