@@ -3,7 +3,7 @@
 /etc, /usr, /var, the home directories and the usual data directories are overlays on the host's files. Their upper
 layers are in the lab's directory and survive power cuts. /run and /dev/shm are empty after each boot. /proc and /sys
 show only the node's processes and interfaces. /tmp and the temporary directory that contains the lab are shared with
-the host. Everything else is read-only.
+the host. The host's disks cannot be opened. Everything else is read-only.
 """
 
 import contextlib
@@ -11,6 +11,7 @@ import ctypes
 import os
 import re
 import socket
+import stat
 from pathlib import Path
 
 import msgspec
@@ -37,6 +38,7 @@ _MOUNT_OPTIONS = {
 _MS_REC = 0x4000
 _MS_PRIVATE = 1 << 18
 _MS_NOSUID_NODEV = 0x2 | 0x4
+_LOOP_MAJOR = 7
 
 
 class RootPlan(msgspec.Struct, frozen=True):
@@ -77,6 +79,7 @@ def prepare(plan: RootPlan) -> None:
     _mount("sysfs", "/sys", "sysfs", 0)
     if Path("/dev/shm").is_dir():
         _mount("tmpfs", "/dev/shm", "tmpfs", _MS_NOSUID_NODEV, "mode=1777")
+    _block_host_disks()
     socket.sethostname(plan.hostname)
     for directory in ("/run/lock", *plan.directories):
         Path(directory).mkdir(parents=True, exist_ok=True)
@@ -88,6 +91,19 @@ def prepare(plan: RootPlan) -> None:
 def hide_host_directory(upper: Path) -> None:
     """Make a directory in a node's upper layer hide the host's directory of the same name, from the next boot on."""
     os.setxattr(upper, "trusted.overlay.opaque", b"y")  # source: overlayfs.rst, "whiteouts and opaque directories"
+
+
+def _block_host_disks() -> None:
+    """Make the block devices in /dev unusable, except for loop devices.
+
+    /dev itself stays shared, because the kernel creates new loop devices only there.
+    """
+    for path in (*Path("/dev").iterdir(), *Path("/dev/mapper").glob("*")):
+        with contextlib.suppress(FileNotFoundError):
+            found = path.lstat()
+            if stat.S_ISBLK(found.st_mode) and os.major(found.st_rdev) != _LOOP_MAJOR:
+                _mount(str(path), str(path), "", _MS_BIND)
+                _mount("none", str(path), "", _MS_REMOUNT | _MS_BIND | _MS_NOSUID_NODEV)
 
 
 def _can_be_overlaid(directory: str, base: Path) -> bool:

@@ -64,3 +64,11 @@ def test_the_directory_for_temporary_files_is_shared(lab: Lab, tmp_path: Path) -
     assert tmp_path.is_relative_to(os.path.realpath(tempfile.gettempdir()))
     lab["node1"].run(["sh", "-c", f"echo 1 >{tmp_path}/a"])
     assert (tmp_path / "a").read_text() == "1\n"
+
+
+def test_a_node_cannot_open_the_disks_of_the_host(lab: Lab) -> None:
+    disks = [each for each in Path("/dev").iterdir() if each.is_block_device() and "loop" not in each.resolve().name]
+    if not disks:
+        pytest.skip("this machine has no disks in /dev")
+    for disk in disks:
+        assert "Permission denied" in lab["node1"].run(["head", "-c0", str(disk)], check=False).stderr
