@@ -61,12 +61,21 @@ class Coordinator:
         while run.state == "running":
             began = time.process_time()
             if run.is_late(time.time()):
-                step = f"the step '{run.phase}' of {run.node}"
-                self._end("stopped", f"{step} timed out after {human_duration(run.timeout_s)}: {self._waiting_for}")
+                self._time_out()
             else:
                 self._step()
             if run.state == "running":
                 time.sleep(max(POLL_S, POLL_BACKOFF_FACTOR * (time.process_time() - began)))
+
+    def _time_out(self) -> None:
+        run = self._run
+        step = f"the step '{run.phase}' of {run.node}"
+        reason = f"{step} timed out after {human_duration(run.timeout_s)}: {self._waiting_for}"
+        if run.phase == "drain":
+            with suppress(*_ERRORS):
+                self._roll_back(reason)
+                return
+        self._end("stopped", reason)
 
     def _step(self) -> None:
         run = self._run

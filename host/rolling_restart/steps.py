@@ -125,11 +125,12 @@ def _interruption(run: Run, seen: Observation) -> Decision | None:
         return Act.STOP, "the run's maintenance mode was changed or is not in effect"
     if run.needs_standby and seen.step == BEGIN:
         return Act.STOP, f"{run.node} is no longer in standby"
-    if run.phase == "drain" and seen.down:
+    if run.phase == "drain" and (seen.down or seen.problems):
         # After a failure, the cluster may still recover the service on a third node.
         if seen.idle_ms < (SETTLE_MS if seen.problems else PATIENCE_MS):
             return Act.WAIT, "; ".join(seen.problems) or "the cluster is busy"
-        return Act.ROLL_BACK, "; ".join((f"{abbreviated_list(seen.down)} did not fail over", *seen.problems))
+        down = [f"{abbreviated_list(seen.down)} did not fail over"] if seen.down else []
+        return Act.ROLL_BACK, "; ".join((*down, *seen.problems))
     return (Act.STOP, "; ".join(seen.problems)) if seen.problems else None
 
 

@@ -43,6 +43,7 @@ NO_JOB = Job(exists=False)
         ("drain", replace(DRAINED, down=("db",)), None, Act.WAIT),
         ("drain", replace(DRAINED, down=("db",), problems=("failed",), idle_ms=0), None, Act.WAIT),
         ("drain", replace(DRAINED, down=("db",), problems=("failed",)), None, Act.ROLL_BACK),
+        ("drain", replace(DRAINED, problems=("n3 is offline",)), None, Act.ROLL_BACK),
         ("update", replace(DRAINED, down=("db",), problems=("failed",)), Job(is_running=True), Act.STOP),
         ("update", DRAINED, Job(exit_code=1), Act.STOP_AFTER_JOB),
         ("update", DRAINED, Job(has_rebooted=True), Act.STOP_AFTER_JOB),

@@ -112,6 +112,15 @@ def test_an_objection_that_arises_after_the_plan_prevents_the_drain(cluster):
     assert (nodes.restarted, nodes.cluster.started("web")) == ([], 1)
 
 
+def test_a_drain_that_times_out_ends_its_standby(cluster, monkeypatch):
+    nodes = cluster(WEB)
+    nodes.begin("n2")
+    monkeypatch.setattr(checks, "unsynced", lambda run, _: ["db"] if run.phase == "drain" else [])
+    problem = nodes.coordinate().problem
+    assert ("timed out" in problem, "n2 was taken out of standby again" in problem, nodes.restarted) == (True, True, [])
+    assert b"standby" not in LiveBackend().client().query(section="nodes")
+
+
 def test_a_health_problem_prevents_the_drain(cluster):
     nodes = cluster(WEB)
     nodes.begin()
