@@ -16,14 +16,16 @@ from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.programs import run_program, systemctl
 
+_ARBITER = "heartbeat-arbiter.service"
+
 INSTALL = Tool(
     "pacekeeper install",
     "install the systemd units, log rotation, accounts, directories and links to the command-line tools",
     (),
     formats=("text",),
     notes="""
-Run this after installing with pip. It does not start or enable any service. Commands that belong to other packages
-are not replaced until you run 'pacekeeper place'.
+Run this after installing with pip. It restarts a running web console or arbiter, but starts or enables no other
+service. Commands that belong to other packages are not replaced until you run 'pacekeeper place'.
 """,
 )
 UNINSTALL = Tool(
@@ -73,6 +75,10 @@ def main_take_back(argv: list[str] | None = None) -> int:
 
 def _install(call: ToolCall) -> int:
     call.print_text("".join(f"{line}\n" for line in system_setup.install()))
+    if package_home() is None and SYSTEMD.is_dir():  # A package's maintainer scripts restart these units.
+        for unit in (CONSOLE, _ARBITER):
+            if systemctl("is-active", unit, check=False, timeout_s=node_service_control.TIMEOUT_S).code == 0:
+                systemctl("try-restart", unit, timeout_s=node_service_control.TIMEOUT_S)
     return exit_codes.OK
 
 
@@ -95,7 +101,7 @@ def _stop_all() -> None:
         [*node_service_control.own_command(entry_points.HEARTBEAT_COMMAND), "stop"],
         timeout_s=node_service_control.STOP_S_MAX,
     )
-    names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
+    names = (CONSOLE, REMOTE, _ARBITER)
     beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]
     if beside and SYSTEMD.is_dir():
         systemctl("disable", "--now", *beside, timeout_s=node_service_control.TIMEOUT_S)
