@@ -86,7 +86,7 @@ def restore(context: ProcedureContext, path: Path, moved: dict[str, str], *, is_
     if here.name in heard:
         text = f"another machine named {here.name} is running in this cluster, so its resources would run twice"
         raise ProcedureError(f"{nothing}: {text}", ("  power that machine off first",), exit_codes.UNSAFE)
-    refuse_findings(context, list(_at_old_addresses(node, moved)), nothing)
+    refuse_findings(context, [*_at_old_addresses(node, moved), *_at_own_addresses(node, here.name)], nothing)
     if is_trial:
         return None
     question = "This machine already has cluster files. Move them aside and restore the backup?"
@@ -120,6 +120,13 @@ def _at_old_addresses(node: RestorePlan, moved: Mapping[str, str]) -> Iterator[F
         node.config, (old for old in moved if old not in moved.values())
     ):
         yield Finding(f"a node still runs at the old address {address}", "power it off first")
+
+
+def _at_own_addresses(node: RestorePlan, here: str) -> Iterator[Finding]:
+    """Detect the old node on Corosync, whose messages this machine cannot listen to."""
+    own = node.ring.addresses.get(here, ()) if node.ring is not None else ()
+    for address, mac in running_node_detection.duplicated_addresses(own):
+        yield Finding(f"another machine ({mac}) also has the address {address}", "power it off first")
 
 
 def _start_console(context: ProcedureContext, origin: BackupOrigin) -> RunningConsole | None:

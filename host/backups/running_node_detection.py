@@ -9,7 +9,7 @@ from __future__ import annotations
 import select
 import socket
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, suppress
 
 import msgspec
@@ -22,6 +22,8 @@ from heartbeat.packets import Heartbeat, Packet
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import msgpack_decoder
+from ocf.lib import arp
+from ocf.lib.netlink import Kernel
 
 _BEATS = 3
 _CONNECT_S = 3.0
@@ -59,6 +61,19 @@ def running_corosync_nodes(config: HaConfig, others: Mapping[str, Iterable[str]]
     """
     running = [name for name, addresses in others.items() if reachable_addresses(config, addresses)]
     return dict.fromkeys(running, 2 * len(running) > len(others))
+
+
+def duplicated_addresses(addresses: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """Yield each local IPv4 address that another machine uses too, with that machine's MAC address.
+
+    A connection to such an address would reach only this machine. The kernel itself disables a duplicate IPv6 address.
+    """
+    with Kernel() as kernel:
+        for address in addresses:
+            with suppress(ValueError, OSError):  # The address may be a host name.
+                for station in arp.local_bindings(kernel, address):
+                    if other := arp.other_owner(station):
+                        yield address, other
 
 
 def reachable_addresses(config: HaConfig, addresses: Iterable[str]) -> list[str]:

@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from ipaddress import ip_address
 from pathlib import Path
 from typing import NamedTuple
 
@@ -70,9 +69,6 @@ FAILOVER_S_MAX = 12.0
 """How long after the start of an inspection a failover check may still begin."""
 MONITORS_MAX = 8
 MONITOR_MS_MAX = 10_000
-_AZURE_NETWORK = "12:34:56:78:9a:bc"
-"""The MAC address with which Azure's network answers every ARP request."""
-_ARP_MS = 300
 _NOT_RUN = "surroundings.not-run"
 _ON = "on {}: "
 _PID_FILES = ("pid", "pidfile", "pid_file", "state")
@@ -352,11 +348,8 @@ def _address_interfaces(kernel: Kernel, probes: list[Operation]) -> dict[KernelI
 def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.AddressBinding]]:
     ip = probe.parameters.get("ip", "")
     with suppress(ValueError, OSError):
-        if probe.agent.type in ADDRESSES and ip_address(ip).version == 4:
-            for address in kernel.addresses(ip):
-                interface = kernel.interface(address.interface)
-                if interface is not None and interface.resolves:
-                    yield probe.resource, arp.AddressBinding(interface.name, interface.index, interface.mac, ip)
+        if probe.agent.type in ADDRESSES:
+            yield from ((probe.resource, each) for each in arp.local_bindings(kernel, ip))
 
 
 def _used_elsewhere(resource: str, station: arp.AddressBinding) -> Finding | None:
@@ -365,8 +358,7 @@ def _used_elsewhere(resource: str, station: arp.AddressBinding) -> Finding | Non
     Probe twice and confirm that the address is still local, so that a failover in progress is not reported.
     """
     try:
-        other = arp.probe_address(station, _ARP_MS)
-        if other in (None, _AZURE_NETWORK) or arp.probe_address(station, _ARP_MS) != other:
+        if (other := arp.other_owner(station)) is None:
             return None
         with Kernel() as kernel:
             if not kernel.addresses(station.ip):

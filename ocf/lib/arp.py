@@ -10,8 +10,9 @@ import select
 import socket
 import struct
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from ipaddress import ip_address
 
 from ipc.files.descriptors import redirect_to_null
 from ipc.files.optional_files import text_or_empty
@@ -29,6 +30,9 @@ _NEIGHBOUR_ADVERTISEMENT = 136
 _ROUTER, _OVERRIDE = 0x80000000, 0x20000000
 _TARGET_LINK_LAYER = 2
 _ALL_NODES = "ff02::1"
+_AZURE_NETWORK = "12:34:56:78:9a:bc"
+"""The MAC address with which Azure's network answers every ARP request."""
+_PROBE_MS = 300
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +128,21 @@ def probe_address(station: AddressBinding, wait_ms: int) -> str | None:
             if sender_ip == target_ip and not _is_local(sender):
                 return str(sender.hex(":"))
     return None
+
+
+def local_bindings(kernel: Kernel, ip: str) -> Iterator[AddressBinding]:
+    """Yield the bindings of a local IPv4 address on the interfaces that use ARP. Raises ValueError and OSError."""
+    if ip_address(ip).version == 4:
+        for address in kernel.addresses(ip):
+            interface = kernel.interface(address.interface)
+            if interface is not None and interface.resolves:
+                yield AddressBinding(interface.name, interface.index, interface.mac, ip)
+
+
+def other_owner(station: AddressBinding) -> str | None:
+    """Return the MAC address of another host that answers two probes for a local address. Raises OSError."""
+    other = probe_address(station, _PROBE_MS)
+    return other if other not in (None, _AZURE_NETWORK) and probe_address(station, _PROBE_MS) == other else None
 
 
 def _is_local(mac: bytes) -> bool:

@@ -1,7 +1,10 @@
 """Runs the backup and restore procedures of backup.md on fresh machines."""
 
+import sys
+
 import pytest
 
+from lab.namespaces.lab import Lab, available
 from tests.lab.debian_site import Site, cluster
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
@@ -116,3 +119,17 @@ def test_restore_into_running_cluster_starts_no_resource_twice() -> None:
         site.settle(other)
         assert (serves(site), starts(site), site.lab.fencings) == (at, 1, [])
         survives_a_power_cut_and_a_reboot(site, "node1", "node2")
+
+
+def test_a_machine_with_the_same_address_is_detected() -> None:
+    if reason := available():
+        pytest.skip(reason)
+    with Lab.create(["old", "new"]) as lab:
+        lab.boot()
+        old, new = lab["old"], lab["new"]
+        new.run(["ip", "address", "add", f"{old.address}/32", "dev", "eth0"])
+        code = (
+            "from host.backups.running_node_detection import duplicated_addresses\n"
+            f"print(*dict(duplicated_addresses({['a-name', '::1', new.address, old.address]})))"
+        )
+        assert new.run([sys.executable, "-c", code]).stdout.split() == [old.address]

@@ -4,6 +4,7 @@ import pytest
 
 from host.backups import creation, procedures, running_node_detection
 from host.backups.archive import Backup, BackupOrigin, SavedFile
+from host.corosync.node_list import new_conf
 from host.joining import sbd_join
 from host.joining.config_file_transfer import JoinFiles
 from host.joining.messages import Interface, Machine
@@ -58,6 +59,20 @@ def test_a_cluster_is_created_once(machine):
     for line in ("cluster init -F", RESTORE):
         assert "already running" in machine.fails(line)
     assert (files_of(machine), machine.ran("^systemctl (start|enable)")) == (before, ["n1", "n1"])
+
+
+def test_a_restore_on_corosync_detects_the_old_node_at_the_same_address(machine, monkeypatch, tmp_path):
+    backup, conf = creation.read(tmp_path / "backup"), new_conf("shop", "n1", [ETH0.address])
+    files = (
+        SavedFile("config", "ha.cf", b"engine corosync\n", 0o600),
+        *(each for each in backup.files if each.name == "authkeys"),
+        SavedFile("machine", "etc/corosync/corosync.conf", conf.encode(), 0o644),
+    )
+    creation.write(Backup(backup.origin, backup.cib, files), tmp_path / "backup")
+    monkeypatch.setattr(procedures.corosync_join, "foreign_conf", lambda: None)
+    monkeypatch.setattr(running_node_detection, "duplicated_addresses", lambda own: [(each, "02:01") for each in own])
+    assert "another machine (02:01) also has the address 192.0.2.1" in machine.fails(RESTORE)
+    assert files_of(machine) == {}
 
 
 @pytest.mark.parametrize("line", [INIT, RESTORE])
