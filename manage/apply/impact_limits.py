@@ -1,4 +1,4 @@
-"""Rejects a file that is meant for another cluster, is too large, or interrupts more than it may."""
+"""Rejects a file that is meant for another cluster, is too large, or interferes with services or operators."""
 
 from __future__ import annotations
 
@@ -12,9 +12,11 @@ from ipc.tool_error import Failure
 from manage.actions.resource_parameters import resources_named
 from manage.actions.safe_stop import with_parts
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.apply_plan import ApplyPlan
 from manage.configuration.changed_objects import touched_names
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.sections import RESOURCES, configuration_in
+from manage.configuration.value_owners import holders_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.prediction import PredictedEffects
 
@@ -61,3 +63,19 @@ def reject_interruptions(change: WorkingCopy, effects: PredictedEffects, allowed
     if steps := [step for step in effects.interruptions if base_name(step.subject) not in own]:
         text = f"{file} was not applied, because it would interrupt resources that --may-interrupt does not name"
         raise Failure(exit_codes.UNSAFE, text, tuple(f"  the cluster would {step.text}" for step in steps))
+
+
+def reject_ended_operator_state(plan: ApplyPlan, file: str) -> None:
+    """Raise Failure if a file overrides an operator's stop, standby or maintenance of an object that it keeps.
+
+    An export contains values such as `target-role=Started`, which would otherwise interfere with every later repair.
+    """
+    if plan.change is None:
+        return
+    kept = {name or kind for kind, name in holders_of(plan.change.root)}
+    if ended := [each.text for each in plan.lost if each.kind == "setting" and each.object in kept]:
+        raise Failure(
+            exit_codes.ERROR,
+            f"{file} was not applied, because it would override {', '.join(ended)}, which an operator has set. "
+            "Delete the setting from the file, or add --discard-operator-state",
+        )

@@ -15,7 +15,12 @@ from ipc.tool_error import Failure
 from manage.actions.failure_cleanup import clean_up_new_failures
 from manage.actions.undo import UndoConflict, undo_change
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
-from manage.apply.impact_limits import reject_interruptions, reject_other_cluster, reject_oversized
+from manage.apply.impact_limits import (
+    reject_ended_operator_state,
+    reject_interruptions,
+    reject_other_cluster,
+    reject_oversized,
+)
 from manage.apply.request import ApplyMessage, ApplyOptions, ApplyReport
 from manage.change.operation import ChangeRejected, Dialogue, make_change, rehearse_change
 from manage.change.removals import describe_removed
@@ -98,6 +103,8 @@ class ApplyRun(Dialogue):
         self.result.overridden = plan.lost
         self._send("info", [*plan.notices, *(f"keeping {each.text}" for each in plan.kept)])
         self._send("warning", self._file.warnings)
+        if not (self._options.discard or self._options.force):
+            reject_ended_operator_state(plan, self._file.name)
         self._send("warning", (f"this change removes or overrides {each.text}" for each in plan.lost))
         if unfinished:
             return WorkingCopy.between(current, cib if plan.change is None else plan.change.cib)

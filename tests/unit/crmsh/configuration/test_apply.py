@@ -124,9 +124,29 @@ def test_a_file_overrides_operator_state_and_takes_back_only_its_own(site: Site)
     site.changes(SITE)
     assert "target-role" not in site.show()
     site.crm("resource stop db")
-    assert "overrides target-role=Stopped of db" in site.changes(started).err
+    assert "overrides target-role=Stopped of db" in site.changes(started, "--discard-operator-state").err
     site.crm("resource stop db")
     assert "keeping target-role=Stopped of db" in site.matches(SITE).err
+
+
+@pytest.mark.parametrize(
+    ("command", "text"),
+    [
+        ("resource stop db", SITE.replace("fake=1", "fake=1 meta target-role=Started")),
+        ("node standby n1", f"{SITE}node n1 attributes standby=off\n"),
+        ("configure property maintenance-mode=true", f"{SITE}property maintenance-mode=false\n"),
+    ],
+    ids=["stop", "standby", "maintenance"],
+)
+def test_an_export_does_not_end_the_work_of_an_operator(site: Site, command: str, text: str) -> None:
+    site.changes(text)
+    site.crm(command)
+    assert "which an operator has set" in site.rejects(text)
+
+
+def test_a_file_removes_a_resource_that_an_operator_has_stopped(site: Site) -> None:
+    site.crm("configure primitive old Dummy", "resource stop old")
+    site.changes(SITE)
 
 
 def test_an_earlier_start_of_a_member_does_not_defeat_the_file(site: Site) -> None:
@@ -138,7 +158,8 @@ def test_an_earlier_start_of_a_member_does_not_defeat_the_file(site: Site) -> No
 
 def test_state_that_a_member_loses_by_leaving_its_group_is_reported(site: Site) -> None:
     site.crm("resource ban site n1", "resource stop site")
-    ran = site.changes(SITE.replace("vip web", "vip").replace("web Dummy", "web Dummy meta target-role=Started"))
+    text = SITE.replace("vip web", "vip").replace("web Dummy", "web Dummy meta target-role=Started")
+    ran = site.apply(text, force=True)
     assert "overrides the constraint cli-ban-site-on-n1 of web" in ran.err
     assert "overrides target-role=Stopped of web" in ran.err
 
