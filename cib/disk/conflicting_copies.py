@@ -24,7 +24,7 @@ from ipc.text.integer_parsing import is_number
 from ipc.transport.safe_decoding import from_json
 
 CONFLICTING_COPIES_MAX = 50
-"""The number of conflicting copies to keep. The oldest are deleted first."""
+"""The number of conflicting copies to keep. Closed live edits are deleted first, and then the oldest copies."""
 _DESCRIPTION = re.compile(r"kept-(\d+)\.json$")
 
 
@@ -92,9 +92,12 @@ class ConflictingCopies:
         return next((name for name in closed if self._files.read(_applied_name(name)) == _identity(version)), None)
 
     def withdraw(self, edit: KeptCib) -> None:
-        """Delete a live edit that the user has replaced in cib.xml, unless the user has also changed the copy."""
+        """Close a live edit that was replaced in cib.xml, unless the user has also changed the copy.
+
+        The copy is kept, because the edit that replaced it may be another administrator's.
+        """
         if edit.edited_file and edit.edited_file[0] == _checksum(self._files.read(edit.name) or b""):
-            self._remove(edit.name)
+            self.close(edit.name, None)
 
     def _free_name(self) -> str:
         return f"kept-{max(self._files.numbers(_DESCRIPTION), default=0) + 1}.xml"
@@ -105,8 +108,11 @@ class ConflictingCopies:
             self._files.sync()  # Once the description exists, the next start overwrites the edited cib.xml.
         self._files.write(kept.name.replace(".xml", ".json"), msgspec.json.encode(kept) + b"\n")
         self._files.sync()
-        for old in self._files.numbers(_DESCRIPTION)[:-CONFLICTING_COPIES_MAX]:
-            self._remove(f"kept-{old}.xml")
+        names = [f"kept-{number}.xml" for number in self._files.numbers(_DESCRIPTION)]
+        if len(names) > CONFLICTING_COPIES_MAX:
+            closed = {each.name for each in self.newest_first() if each.edited_file and not self.is_pending(each)}
+            for name in sorted(names, key=lambda name: name not in closed)[:-CONFLICTING_COPIES_MAX]:
+                self._remove(name)
 
     def _remove(self, name: str) -> None:
         for each in (base_name(name), _applied_name(name), name, name.replace(".xml", ".json")):

@@ -2,8 +2,8 @@
 
 import pytest
 
-from cib.disk.conflicting_copies import base_name, find_base
-from cib.disk.startup_recovery import DocumentOrigin
+from cib.disk.conflicting_copies import CONFLICTING_COPIES_MAX, ConflictingCopies, base_name, find_base
+from cib.disk.startup_recovery import DivergentDocument, DocumentOrigin
 from cib.store import DOCUMENT, Store
 from tests.unit.cib.recorded_files import RecordedFiles, remains
 from tests.unit.cib.test_store import PLACE, Writer, edited, nothing_wrong, opened, written
@@ -50,7 +50,18 @@ def test_later_save_replaces_the_edit_and_the_original_text_withdraws_it():
         assert pending(store) == [content]
     edited(files, b'"again"', b'"b"')
     store.check_edits()
-    assert (pending(store), store.divergences()) == ([], ())
+    assert pending(store) == []
+    assert text in [store.read_kept(each.name) for each in store.divergences()], "it may be another user's edit"
+
+
+def test_replaced_edits_do_not_displace_a_conflicting_copy():
+    files = written("a")
+    ConflictingCopies(files).save(DivergentDocument(b"<cib/>", "split brain"))
+    store, text = opened(files), files.content[DOCUMENT]
+    for number in range(CONFLICTING_COPIES_MAX + 5):
+        files.content[DOCUMENT] = text.replace(b'"a"', b'"%d"' % number)
+        store.check_edits()
+    assert (len(store.divergences()), store.divergences()[-1].reason) == (CONFLICTING_COPIES_MAX, "split brain")
 
 
 def test_edit_from_an_older_buffer_is_separate_and_keeps_its_own_base():
