@@ -11,13 +11,6 @@ from ipc import exit_codes
 INSTANCES_MAX = 1000
 """The maximum number of clone instances or bundle replicas. A clone may always have one instance per node."""
 
-PREFERENCE_STEPS_MAX = 1_000_000
-"""The maximum number of steps in which one scheduler run propagates node preferences along colocations.
-
-Every path through a colocation loop is followed. Twelve resources that are all colocated with each other would need
-more than a hundred million steps.
-"""
-
 
 class SchedulerLimitError(CibError):
     """The configuration exceeds a scheduler limit. `subject` names the offending object."""
@@ -36,10 +29,3 @@ def check_instances(subject: str, name: str, number: int, nodes: int = 0) -> Non
     most = max(INSTANCES_MAX, nodes)
     if number > most:
         raise SchedulerLimitError(subject, f"{name} has the value {number}", f"at most {most}")
-
-
-def check_preference_steps(steps: int, resource: str) -> None:
-    """Raise `SchedulerLimitError` if propagating colocation preferences has taken too many steps."""
-    if steps > PREFERENCE_STEPS_MAX:
-        found = f"its colocations form loops that take more than {PREFERENCE_STEPS_MAX} steps to evaluate"
-        raise SchedulerLimitError(f"resource '{resource}'", found, "colocations with fewer loops")

@@ -2,7 +2,7 @@
 
 `add_dependent_preferences` visits every direct and indirect dependent of a primary. In a chain, each resource therefore
 visits all later ones. A `_Sum` describes the effect of those visits on any starting score, and is built from the sums
-of the next dependents. The scores are always the same as without the cache: if a sum does not determine the result, the
+of the next dependents. The scores are the same as those of an exact visit: if a sum does not determine the result, the
 dependents are visited one by one.
 """
 
@@ -87,6 +87,8 @@ class ColocationChains:
         cluster, scores = self._cluster, primitive.placement.allowed.scores
         if cluster.preference_steps < UNCACHED_STEPS * len(cluster.colocations):
             return None
+        if _source(colocation).placement.approximated:
+            return None
         self._discard_outdated()
         if not (colocation.has_influence() and _is_simple(primitive) and self._is_cacheable(_source(colocation))):
             return None
@@ -122,12 +124,12 @@ class ColocationChains:
 
     def _sums(self, colocation: Colocation, factor: float, nodes: tuple[int, ...]) -> _Sums:
         """Return what a colocation's dependents add to a primary that is banned from all nodes except `nodes`."""
+        self._computed += len(nodes)  # The caller also combines cached sums, and a dense set has many of them.
+        if self._computed > SUMS_MAX:
+            raise _CacheFull
         cached = self._cache.setdefault(colocation, {})
         if (factor, nodes) in cached:
             return cached[factor, nodes]
-        self._computed += len(nodes)
-        if self._computed > SUMS_MAX:
-            raise _CacheFull
         source = _source(colocation)
         for resource in (source, colocation.dependent):
             self._readers.setdefault(resource.id, set()).add(colocation)

@@ -4,6 +4,10 @@ Colocations act in both directions. Before a primary is assigned, its scores inc
 dependents (`add_dependent_preferences`). These are weighted by the constraint scores and propagate through chains of
 any length. Once the primary has a node, the dependent's scores are updated (`apply_colocation`).
 
+Every path through the colocations is followed, which takes exponential time if many resources are colocated with each
+other. After `REPEATED_VISITS_MAX`, the preferences of those resources are approximated for the rest of the run. This
+violates no constraint, because `apply_colocation` enforces the constraints and is never approximated.
+
 The weights are single-precision floats, so that the results match Pacemaker's.
 """
 
@@ -13,7 +17,6 @@ import struct
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY, add_scores
 from pengine.constants import ABSENT, BUNDLE, CLONE, GROUP, PRIMITIVE, PROMOTED, UNKNOWN, UNPROMOTED
-from pengine.limits import check_preference_steps
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.node_ranking import (
     assigned_nodes,
@@ -31,6 +34,11 @@ from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.constraint_types import Colocation
 from pengine.working_set.score_change_log import record_missing_instance, replace_scores
 
+REPEATED_VISITS_MAX = 5000
+"""How often one propagation of preferences may return to resources that it has visited along another path.
+
+The budget is not shared, so that unrelated resources are placed alike in full and incremental runs.
+"""
 _FLOAT = struct.Struct("f")
 _POISON = -100 * INFINITY
 """A placeholder for a positive score that dependents made negative although that is not allowed. It becomes 1."""
@@ -100,66 +108,84 @@ def add_matching_scores(
     adjustment would leave `target` no usable node, the original list `scores` is returned. If `nonnegative` is true, no
     positive score becomes negative. `scores` itself is never modified.
     """
-    if source.placement.guard:
-        return scores
-    cluster.preference_steps += 1
-    check_preference_steps(cluster.preference_steps, target.id)
-    source.placement.guard = True
-    if source.kind == GROUP:
-        result = add_matching_scores(
-            cluster,
-            source.children[0],
-            target,
-            scores,
-            colocation,
-            factor,
-            active=active,
-            nonnegative=nonnegative,
-            along_primaries=along_primaries,
+    propagation = _Propagation(cluster, target, nonnegative, along_primaries)
+    return propagation.visit(source, scores, colocation, factor, active)
+
+
+class _Propagation:
+    """One call of `add_matching_scores`.
+
+    An approximated resource is visited at most once at full weight and once at a lower weight. It passes on only the
+    preferences of the resources that must run on the same node, so that those can still veto a node.
+    """
+
+    __slots__ = ("_along_primaries", "_cluster", "_nonnegative", "_repeats", "_target", "_visited")
+
+    def __init__(self, cluster: Cluster, target: Resource, nonnegative: bool, along_primaries: bool) -> None:
+        self._cluster, self._target = cluster, target
+        self._nonnegative, self._along_primaries = nonnegative, along_primaries
+        self._visited: set[tuple[Resource, bool]] = set()
+        self._repeats = 0
+
+    def visit(
+        self, source: Resource, scores: list[int], colocation: Colocation, factor: float, active: bool
+    ) -> list[int]:
+        if source.placement.guard or not self._may_visit(source, factor):
+            return scores
+        self._cluster.preference_steps += 1
+        source.placement.guard = True
+        if source.kind == GROUP:
+            result = self.visit(source.children[0], scores, colocation, factor, active)
+        else:
+            work = add_one_source(self._cluster, source, self._target, scores, colocation, factor, self._nonnegative)
+            result = self._add_chain(source, scores, work, factor, active)
+        source.placement.guard = False
+        return result
+
+    def _may_visit(self, source: Resource, factor: float) -> bool:
+        key = source, factor >= 1
+        if key not in self._visited:
+            self._visited.add(key)
+            if self._repeats > REPEATED_VISITS_MAX:
+                source.placement.approximated = True
+            return True
+        if source.placement.approximated:
+            return False
+        self._repeats += 1
+        if self._repeats > REPEATED_VISITS_MAX:
+            self._approximate()
+        return not source.placement.approximated
+
+    def _approximate(self) -> None:
+        for resource, _ in self._visited:
+            resource.placement.approximated = True
+        name = min(resource.outermost().id for resource, _ in self._visited)
+        self._cluster.note(
+            f"the node preferences of {name} and the resources colocated with it are approximated, because their "
+            "colocations form too many paths. Mandatory constraints still apply. To spread many resources, use "
+            "placement-strategy instead of colocations",
+            name,
         )
-    else:
-        work = add_one_source(cluster, source, target, scores, colocation, factor, nonnegative)
-        result = _add_chain(cluster, source, target, scores, work, factor, active, nonnegative, along_primaries)
-    source.placement.guard = False
-    return result
 
-
-def _add_chain(
-    cluster: Cluster,
-    source: Resource,
-    target: Resource,
-    scores: list[int],
-    work: list[int],
-    factor: float,
-    active: bool,
-    nonnegative: bool,
-    along_primaries: bool,
-) -> list[int]:
-    if any_available(cluster, work):
-        chain = this_with_colocations(source) if along_primaries else with_this_colocations(source)
-        for colocation in chain:
-            if along_primaries:
-                other = colocation.primary
-            elif colocation.has_influence():
-                other = colocation.dependent
-            else:
-                continue
-            work = add_matching_scores(
-                cluster,
-                other,
-                target,
-                work,
-                colocation,
-                chained_factor(factor, colocation),
-                active=True,
-                nonnegative=nonnegative,
-                along_primaries=along_primaries,
-            )
-    elif active:
-        return scores
-    if nonnegative:
-        work = [1 if score == _POISON else score for score in work]
-    return work
+    def _add_chain(
+        self, source: Resource, scores: list[int], work: list[int], factor: float, active: bool
+    ) -> list[int]:
+        if any_available(self._cluster, work):
+            for colocation in (this_with_colocations if self._along_primaries else with_this_colocations)(source):
+                if source.placement.approximated and colocation.score < INFINITY:
+                    continue
+                if self._along_primaries:
+                    other = colocation.primary
+                elif colocation.has_influence():
+                    other = colocation.dependent
+                else:
+                    continue
+                work = self.visit(other, work, colocation, chained_factor(factor, colocation), True)
+        elif active:
+            return scores
+        if self._nonnegative:
+            work = [1 if score == _POISON else score for score in work]
+        return work
 
 
 def add_one_source(

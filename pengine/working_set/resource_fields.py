@@ -112,6 +112,7 @@ class Assignment:
 
     __slots__ = (
         "allowed",
+        "approximated",
         "assigned",
         "assigned_score",
         "assigning",
@@ -138,6 +139,8 @@ class Assignment:
         self.assigning = False
         self.guard = False
         """A recursion guard, set while the resource's preferences are being added to another resource."""
+        self.approximated = False
+        """Whether following every path of colocations through this resource has proved too expensive."""
         self.assigned: Node | None = None
         self.assigned_score = 0
         self.postponed_to: Node | None = None

@@ -14,7 +14,6 @@ from types import FrameType
 
 import pytest
 
-from pengine import limits
 from tests.differential.decisions import Refused, ask_ours
 from tests.differential.generate import generate
 from tests.differential.odd import spoil
@@ -111,21 +110,6 @@ def test_excessive_replica_count_is_rejected(tmp_path: Path) -> None:
     process = simulate(CIB.format(resources=bundle, constraints=""), tmp_path)
     assert process.returncode == 78
     assert process.stderr.endswith("bundle 'b': replicas has the value 1001, expected at most 1000\n")
-
-
-def test_colocations_that_form_too_many_loops_are_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limits, "PREFERENCE_STEPS_MAX", 5000)  # a million take as long as a test may not
-    names = [f"r{number}" for number in range(12)]
-    constraints = "".join(
-        f'<rsc_colocation id="{one}-{other}" rsc="{one}" with-rsc="{other}" score="10"/>'
-        for one in names
-        for other in names
-        if one != other
-    )
-    resources = "".join(map(PRIMITIVE.format, names))
-    document = CIB.format(resources=resources, constraints=constraints).encode()
-    with pytest.raises(Refused, match=r"status 78 .*form loops that take more than 5000 steps to evaluate"):
-        ask_ours(document, tmp_path)
 
 
 @pytest.mark.slow
