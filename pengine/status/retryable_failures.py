@@ -22,12 +22,11 @@ from pengine.status.operation_result import RC_INVALID, RC_NO_RIGHTS, RC_NOT_CON
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from pengine.working_set.operation_settings import find_operation, on_fail, operation_meta
 
-BACKOFF_MAX_S = 300
+BACKOFF_MAX_S = 60
 """The delay stops doubling at this value."""
 _CLOCK_SKEW_S = 60
-_FAILOVER_AFTER_S = 30
-_FAILOVER_RETRIES_MAX = 3
-"""The rest of a service does not move to a node that has been retried more often, so the moves end."""
+_FAILOVER_AFTER_S, _FAILOVER_AFTER_MAX_S = 30, 600
+"""The first and the longest wait before the rest of a service moves to a node on which the resource has failed."""
 _BANNING_CODES = (RC_INVALID, RC_NO_RIGHTS, RC_NOT_INSTALLED, RC_NOT_CONFIGURED)
 
 
@@ -131,9 +130,8 @@ def _is_outdated(cluster: Cluster, resource: Resource, node: Node, failed_at: in
     age_s = raw_failcount(resource, newest).last - failed_at
     if start_retries_name(recorded_name(resource)) not in newest.attributes:
         return age_s >= STABLE_S
-    retries = _retries(resource, node)
-    may_move = 0 < resource.settings.threshold < INFINITY and retries <= _FAILOVER_RETRIES_MAX
-    return may_move and age_s >= _FAILOVER_AFTER_S << retries
+    may_move = 0 < resource.settings.threshold < INFINITY
+    return may_move and age_s >= _doubled(_FAILOVER_AFTER_S, _retries(resource, node), _FAILOVER_AFTER_MAX_S)
 
 
 def _retries(resource: Resource, node: Node) -> int:
@@ -146,5 +144,8 @@ def _first_delay_ms(resource: Resource) -> int:
 
 def _delay_s(resource: Resource, node: Node) -> int:
     first_s = max(1, _first_delay_ms(resource) // 1000)
-    retries = _retries(resource, node)
-    return max(first_s, min(first_s << min(retries, BACKOFF_MAX_S.bit_length()), BACKOFF_MAX_S))
+    return max(first_s, _doubled(first_s, _retries(resource, node), BACKOFF_MAX_S))
+
+
+def _doubled(first_s: int, times: int, limit_s: int) -> int:
+    return min(first_s << min(times, limit_s.bit_length()), limit_s)

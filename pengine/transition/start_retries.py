@@ -106,7 +106,7 @@ class _Selection:
     def _may_fail_over(self, failed: RetryableFailure) -> bool:
         """Return whether a retry may move other resources, as a failover would without this failure.
 
-        Each node allows this only a few times, so a service that is broken on all nodes does not keep moving.
+        The wait before each such failover grows, so a service that is broken on all nodes moves only rarely.
         """
         if failed.resource.outermost().kind >= CLONE or any(each.name == failed.name for each in self.accepted):
             return False

@@ -50,7 +50,8 @@ def test_an_outdated_ban_does_not_prevent_the_next_failover_of_a_group():
 
 
 @pytest.mark.parametrize(
-    ("healthy", "away_s", "within_s"), [("n1", 10, 45), ("n2", 10, 45), ("n1", 60, 330), ("n2", 60, 330)]
+    ("healthy", "away_s", "within_s"),
+    [("n1", 10, 45), ("n2", 10, 45), ("n1", 60, 330), ("n2", 60, 330), ("n1", 600, 690), ("n2", 600, 690)],
 )
 def test_a_group_that_failed_everywhere_returns_on_the_node_that_was_repaired(healthy, away_s, within_s):
     cluster = Watched(f"{FENCED}; {NEW}; {GROUP}").up()
@@ -62,16 +63,17 @@ def test_a_group_that_failed_everywhere_returns_on_the_node_that_was_repaired(he
     assert (cluster.where("a"), cluster.where("b")) == ([healthy], [healthy])
 
 
-def test_a_member_that_crashes_everywhere_backs_off_and_finally_leaves_its_group_alone():
+def test_a_member_that_crashes_everywhere_moves_its_group_only_rarely():
     cluster = Watched(f"{FENCED}; {NEW}; {GROUP}").up()
     keep_crashing(cluster, 900)
     assert len(cluster.times("stop b")) <= 10, "the first failover and four more, each with a failback"
     since = cluster.now
     keep_crashing(cluster, 700)
-    repair(cluster, 330)
+    repair(cluster, 90)
 
-    assert (len(cluster.where("a")), cluster.times("stop b", since)) == (1, [])
-    assert len(cluster.times("start a", since)) < 20
+    assert len(cluster.where("a")) == 1
+    assert len(cluster.times("stop b", since)) <= 4
+    assert len(cluster.times("start a", since)) < 60
 
 
 @pytest.mark.parametrize("code", [OcfExit.GENERIC, OcfExit.NOT_INSTALLED, OcfExit.NOT_CONFIGURED])

@@ -42,13 +42,13 @@ def gaps(times):
     return pytest.approx([later - earlier for earlier, later in pairwise(times)], abs=1)
 
 
-def test_the_delay_doubles_up_to_five_minutes_and_survives_a_dc_change():
+def test_the_delay_doubles_up_to_a_minute_and_survives_a_dc_change():
     cluster = failing(A)
     cluster.run(50_000)
     cluster.crash_and_view("n1")
-    cluster.run(870_000)
+    cluster.run(210_000)
 
-    assert gaps(cluster.times("start a n2")) == [5, 10, 20, 40, 80, 160, 300, 300]
+    assert gaps(cluster.times("start a n2")) == [5, 10, 20, 40, 60, 60, 60]
 
 
 @pytest.mark.parametrize("code", CODES)
