@@ -29,6 +29,8 @@ CIB_EDIT = "cib-edit"
 """The code of a notice that cib.xml was edited on a running node, which is its subject."""
 TCP_UNAVAILABLE = "tcp-unavailable"
 """The code of a notice that the DC has no TCP connection to its subjects."""
+SCHEDULER_FAILED = "scheduler-failed"
+"""The code of the notice that the DC's last scheduler run has failed."""
 
 
 def state_topic(name: str) -> Topic:

@@ -67,7 +67,7 @@ from crmd.recorded.graph_filters import without_starts
 from crmd.states import RECORDED, FsaInput, State
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
-from ipc.status_notices import OTHER, Notices, Topic
+from ipc.status_notices import OTHER, SCHEDULER_FAILED, Notices, Topic
 from ipc.time_units import Milliseconds
 from pengine.graph import Busy, Graph
 
@@ -712,7 +712,7 @@ class Coordinator:
             self._asked = 0
             text = f"the scheduler failed, so no resources can be started, stopped or recovered: {reason}"
             if text not in self._notes:
-                self._notes = (text,)
+                self._notes, self._topics = (text,), self._topics | {text: Topic(SCHEDULER_FAILED)}
                 self._outbox.note("error", "schedule.failed", text)
             self._wait_before_retry(now)
 

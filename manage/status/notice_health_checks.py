@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from cib.values.validation_reports import Report
-from ipc.status_notices import CIB_EDIT, OTHER, TCP_UNAVAILABLE
+from ipc.status_notices import CIB_EDIT, OTHER, SCHEDULER_FAILED, TCP_UNAVAILABLE
 from manage.common.suggested_fix import advise
-from manage.status.health_finding import RISK, Finding
+from manage.status.health_finding import RISK, WRONG, Finding
 from manage.status.model import ClusterStatus
 from manage.status.stopped_resources import StoppedResources
 
@@ -47,6 +47,9 @@ def about_notices(
             continue
         if topic.code == CIB_EDIT:
             yield from map(about_pending_edit, topic.subjects)
+        elif topic.code == SCHEDULER_FAILED:
+            advice = advise("The DC retries by itself. If the error persists, check the configuration", "crm verify")
+            yield Finding.of(WRONG, "notices.scheduler-failed", text, remedy=advice)
         elif not any(name in covered.get(topic.code, ()) for name in topic.subjects):
             yield Finding.of(RISK, f"notices.{topic.code}", text, facts={"id": ",".join(topic.subjects)})
 
