@@ -76,9 +76,10 @@ def check_database(copy: WorkingCopy, resource: str) -> Checked:
     with ThreadPoolExecutor(_AT_ONCE) as pool:
         results = pool.map(partial(ask, first.tablespaces if isinstance(first, Preflight) else []), others)
         answers = {primary: first, **dict(zip(others, results, strict=True))}
+    was_standby = isinstance(first, Preflight) and first.is_standby and not first.was_replicated
     for node, answer in answers.items():
         if isinstance(answer, ClientError):
-            is_serious = node == primary or answer.rc == exit_codes.UNAVAILABLE
+            is_serious = node == primary or answer.rc == exit_codes.UNAVAILABLE or was_standby
             (problems if is_serious else warnings).append(f"{node} could not be checked: {answer.text}")
         else:
             problems += [f"{node}: {each}" for each in answer.problems]
@@ -89,7 +90,9 @@ def check_database(copy: WorkingCopy, resource: str) -> Checked:
     problems += _differences(facts, primary, parameters["pgdata"])
     owner, record = find_record(copy, resource, facts[primary].system_id, parameters["pgdata"])
     is_current = record is not None and record.system_id == facts[primary].system_id
-    if not is_current and any(each.was_replicated for each in facts.values()):
+    if not any(each.was_replicated for each in facts.values()):
+        problems += _newer_copies(facts, primary)
+    elif not is_current:
         command = f"crm resource force-promote {resource}s {primary}"
         warnings.append(f"the database was replicated before, so its first promotion needs '{command}'")
     is_outdated = not is_current and copy.find(records.record_set_name(owner)) is not None
@@ -146,3 +149,14 @@ def _differences(facts: Mapping[str, Preflight], primary: str, pgdata: str) -> I
             yield f"{node}: {pgdata} holds another database than on {primary}. If it is unused, move it away"
         elif each.version != first.version:
             yield f"{node} has PostgreSQL {each.version}, but {primary} has {first.version}"
+
+
+def _newer_copies(facts: Mapping[str, Preflight], primary: str) -> Iterator[str]:
+    """Yield a problem if the first promotion would discard the commits of another node's copy."""
+    progress = {
+        node: (each.checkpoint, each.writes_after_checkpoint)
+        for node, each in facts.items()
+        if each.checkpoint and each.system_id == facts[primary].system_id
+    }
+    if primary in progress and progress[newest := max(progress, key=progress.__getitem__)] > progress[primary]:
+        yield f"{newest} has newer data than {primary}, and its commits would be lost. Use node={newest}"

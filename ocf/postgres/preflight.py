@@ -14,6 +14,7 @@ from msgspec import Struct
 from ocf.agent import AgentError
 from ocf.postgres.config_text import parse_settings
 from ocf.postgres.instance import Instance
+from ocf.postgres.records import Position
 
 _REACH_S = 3.0
 _PARALLEL_CONNECTIONS = 32
@@ -30,6 +31,11 @@ class Preflight(Struct):
     system_id: str = ""
     was_replicated: bool = False
     tablespaces: list[str] = []
+    is_standby: bool = False
+    checkpoint: Position | None = None
+    """The last checkpoint of the node's copy, if it has one."""
+    writes_after_checkpoint: bool = False
+    """Whether the copy is a running or crashed primary, whose WAL continues after the checkpoint."""
 
 
 def check_node(instance: Instance, peers: list[str], tablespaces: list[str]) -> Preflight:
@@ -51,6 +57,9 @@ def check_node(instance: Instance, peers: list[str], tablespaces: list[str]) -> 
         found.problems += _network_problems(instance, peers)
         found.problems += _data_problems(instance, is_primary)
         if found.system_id:
+            data = instance.data
+            found.is_standby, found.checkpoint = data.is_standby(), data.last_checkpoint()
+            found.writes_after_checkpoint = data.has_left_recovery() and not data.has_written_shutdown_checkpoint()
             found.tablespaces = sorted(
                 map(os.readlink, filter(Path.is_symlink, instance.data.path.glob("pg_tblspc/*")))
             )

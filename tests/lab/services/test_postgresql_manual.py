@@ -200,7 +200,7 @@ def test_a_pgsql_resource_is_converted_without_copying_data() -> None:
             rows.go_on_and_are_all_there()
             site.do(block("postgresql.md", "delete the old resources"))
             site.everywhere(block("postgresql.md", "remove its settings"))
-            site.do(block("postgresql.md", "Naming any node other than").replacing({"node1": primary}))
+            site.do(block("postgresql.md", "Run the wizard for the last primary").replacing({"node1": primary}))
             wait_in_sync(site, primary)
             rows.go_on_and_are_all_there()
             site.do(block("postgresql.md", "of the primary, switch over:").replacing({"node2": OTHER[primary]}))
