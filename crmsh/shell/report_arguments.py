@@ -27,6 +27,7 @@ OPTIONS = (
     Option("log", ("-l", "--log"), "path of the cluster's log file, if ha.cf does not specify one", REQUIRED, "FILE"),
     Option("extra", ("-E", "--extra-log"), "include an additional log file", REQUIRED, "FILE"),
     Option("no-messages", ("-M", "--no-messages"), "omit the system log"),
+    Option("traces", ("--traces",), "include agent traces, which can contain secrets that are not masked"),
     Option(
         "sanitize",
         ("-s", "--sanitize"),
@@ -86,7 +87,7 @@ def read_request(arguments: list[str]) -> ReportRequest:
         extra_logs=tuple(" ".join(given.all("extra")).split()), messages=not given.has("no-messages"),
         patterns=tuple(patterns), directory=given.has("directory"), replace=given.has("replace"),
         analysis=not given.has("quick"), stream=given.has("stream"), looked_for=looked_for,
-        verbose=given.has("verbose"), for_crmsh=is_crmsh or given.has("crmsh"),
+        verbose=given.has("verbose"), for_crmsh=is_crmsh or given.has("crmsh"), traces=given.has("traces"),
     )  # fmt: skip
 
 

@@ -114,11 +114,8 @@ def make_report(
             if not any(top.iterdir()):
                 raise Failure(exit_codes.UNAVAILABLE, "no report was created: no node sent any data", tuple(problems))
             (top / ANALYSIS).write_text("\n".join(_analysis(top, request, problems)) + "\n", encoding="utf-8")
-            if any(top.glob(f"*/{IN_REPORT}")):
-                problems.append(
-                    "the report contains agent traces. Secret parameters are masked, but secrets that an agent reads "
-                    f"from files are not: check the directories NODE/{IN_REPORT} before you share the report"
-                )
+            for traces in () if request.traces else list(top.glob(f"*/{IN_REPORT}")):
+                shutil.rmtree(traces)  # A node of release 1.2 always sends them.
             if request.for_crmsh:
                 _adapt(top, wanted)
             _put(top, target, request)

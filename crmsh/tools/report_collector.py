@@ -90,7 +90,8 @@ class NodeCollector:
             self._extra_file(Path(name))
         self._write(ZONE_FILE, zone_name(os.environ.get("TZ", "")))
         self._incidents()
-        self._traces()
+        if self._request.traces:
+            self._traces()
         self._configuration_files()
         for name in (preferences.SYSTEM_FILE, os.path.join(preferences.directory(), "crm.conf")):
             if os.path.isfile(name):

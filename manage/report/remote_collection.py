@@ -113,4 +113,6 @@ def _command(request: ReportRequest) -> list[str]:
             command += [option, value] if value else []
     if not request.messages:
         command.append("-M")
+    if request.traces:
+        command.append("--traces")
     return ["sudo", "-n", *command] if request.user not in ("", "root") else command

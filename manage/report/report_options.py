@@ -19,6 +19,8 @@ class ReportRequest(Struct, frozen=True):
     log: str = ""
     extra_logs: tuple[str, ...] = ()
     messages: bool = True
+    traces: bool = False
+    """Whether to include agent traces, which can contain secrets that cannot be masked."""
     patterns: tuple[str, ...] = ()
     directory: bool = False
     replace: bool = False

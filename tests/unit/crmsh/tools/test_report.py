@@ -299,7 +299,7 @@ def collect(cib: Path, options: str = "", *before: str) -> tuple[Path, str]:
 
 
 @pytest.mark.slow
-def test_traces_are_collected_without_secrets_or_other_files(cib: Path, tmp_path: Path) -> None:
+def test_traces_are_collected_on_request_without_secrets_or_other_files(cib: Path, tmp_path: Path) -> None:
     directory = tmp_path / "traced/IPaddr2"
     directory.mkdir(parents=True)
     trace, other = directory / "vip.start.2026-03-01.10:00:05", directory / "shadow"
@@ -308,14 +308,24 @@ def test_traces_are_collected_without_secrets_or_other_files(cib: Path, tmp_path
         os.utime(path, (BEGAN + 5, BEGAN + 5))
     (directory / "vip.stop.2026-03-01.10:00:05").symlink_to(other)
     (directory / "vip.stop.2026-09-01.10:00:05").touch()
-    part, warnings = collect(
-        cib, "", f"resource trace vip start {directory.parent}", "resource param vip set pin lrm://"
-    )
+    part, _ = collect(cib, "", f"resource trace vip start {directory.parent}", "resource param vip set pin lrm://")
+    assert not (part / "traces").exists()
+    collect(cib, "-Z --traces")
     (copied,) = (path for path in (part / "traces").rglob("*") if path.is_file())
     assert copied.name == trace.name
     assert "+ login -x******" in copied.read_text()
     assert not re.search(f"{SECRET}|stored|apart", copied.read_text())
-    assert "before you share" in warnings
+
+
+def test_traces_that_another_node_sends_unasked_are_dropped(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fetch(_nodes, into, *_):
+        (into / "older/traces").mkdir(parents=True)
+        (into / "older/traces/vip.start").write_text(SECRET)
+        return []
+
+    monkeypatch.setattr("crmsh.shell.report_command.fetch", fetch)
+    part, _ = collect(cib)
+    assert list((part.parent / "older").iterdir()) == []
 
 
 @pytest.mark.slow
