@@ -60,11 +60,15 @@ class ClientProbe(Struct, frozen=True):
     is_guessed: bool = False
     alternatives: tuple[str, ...] = ()
     """The addresses of a bundle's other replicas. An answer from any replica counts."""
+    number: int = 1
+    """The position of the command among the user's commands."""
 
     @property
     def text(self) -> str:
-        """The command, or the target in the form `10.0.0.5 port 80`."""
-        return self.command or f"{' or '.join((self.address, *self.alternatives))} port {self.port}"
+        """The name in reports, such as `10.0.0.5 port 80`. A command is only numbered, since it may hold a password."""
+        if self.command:
+            return f"command {self.number}"
+        return f"{' or '.join((self.address, *self.alternatives))} port {self.port}"
 
 
 class ProbePlan(Struct, frozen=True):
@@ -85,8 +89,10 @@ def plan_probes(
     """
     names = {each.name for each in services}
     given = [
-        ClientProbe(name, command=rest) if name in names and rest else ClientProbe("", command=line)
-        for line in commands
+        ClientProbe(name, command=rest, number=number)
+        if name in names and rest
+        else ClientProbe("", command=line, number=number)
+        for number, line in enumerate(commands, 1)
         for name, _, rest in [line.partition("=")]
     ]
     primitives = {each.id: each for each in resources(document)}

@@ -248,9 +248,10 @@ def test_client_probes_are_derived_from_parameters_and_omissions_are_listed():
         for each in made
     ]
     found = client_probes.plan_probes(Document.from_bytes(configured.encode()), services, ["mail=swaks", "A=b true"])
+    assert [each.command for each in found.asked[:2]] == ["swaks", "A=b true"]
     assert [(each.service, each.text) for each in found.asked] == [
-        ("mail", "swaks"),
-        ("", "A=b true"),
+        ("mail", "command 1"),
+        ("", "command 2"),
         ("web", "192.0.2.1 port 80"),
         ("web", "192.0.2.1 port 443"),
         ("db", "192.0.2.3 port 5433"),
