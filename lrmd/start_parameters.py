@@ -134,10 +134,10 @@ def next_step(
         return None
     match step:
         case ExecutionStep.STARTED if is_probe(operation) and changed(operation, started):
-            return None if _may_run(started, outcome) else ExecutionStep.ORDERED
+            return None if _may_run(outcome) else ExecutionStep.ORDERED
         case ExecutionStep.TRY if (outcome.status, outcome.exit_code) == (OperationStatus.DONE, OcfExit.OK):
             return ExecutionStep.LOOK
-        case ExecutionStep.LOOK if _may_run(started, outcome):
+        case ExecutionStep.LOOK if _may_run(outcome):
             return ExecutionStep.STARTED
         case _:
             return None
@@ -197,16 +197,12 @@ def _has_other_parameters(operation: Operation, started: StartParameters) -> boo
     return bool(changed(operation, started))
 
 
-def _may_run(started: StartParameters, outcome: ExecutionOutcome) -> bool:
+def _may_run(outcome: ExecutionOutcome) -> bool:
     """Return whether a probe with the start parameters shows that the old instance may still be running.
 
-    A failed probe counts, because the instance may be half started or half stopped. The exception is a resource whose
-    start and stop both failed, and which was then cleaned up. Many agents fail every action when their parameters are
-    wrong, so that only a timeout counts in this case.
+    A failed probe counts, because the instance may be half started or half stopped.
     """
-    if started.has_run or not started.ordered_next:
-        return bool(may_be_active(outcome.exit_code, outcome.status))
-    return outcome.status is OperationStatus.TIMEOUT or reports_active(outcome.exit_code, outcome.status)
+    return bool(may_be_active(outcome.exit_code, outcome.status))
 
 
 def _shows_parameters(result: Finished) -> bool:

@@ -191,10 +191,25 @@ def test_a_corrected_parameter_is_tried_where_the_old_one_never_worked() -> None
         node.say(Forget(99, STAMP, "vip"))
         node.order(operation("vip", "monitor", parameters=NEW))
         if node is failed_start:
-            node.end("vip", 1)
+            node.end("vip", 6)
         assert running(node) == ("monitor", NEW)
         node.end("vip", 7)
         assert node.executor.active_order == ()
+
+
+def test_a_cleanup_does_not_forget_a_resource_whose_start_and_stop_failed() -> None:
+    node = Node.ready()
+    node.run(operation("vip", "start", parameters=OLD), 1)
+    node.run(operation("vip", "stop", parameters=OLD), 1)
+    node.say(Forget(99, STAMP, "vip"))
+
+    node.run(operation("vip", "monitor", parameters=NEW), 1)
+
+    assert (node.running, node.told()[-1]) == ({}, "vip monitor DONE 1")
+    node.order(operation("vip", "stop", parameters=NEW))
+    node.end("vip", 0)
+    node.end("vip", 1)
+    assert running(node) == ("stop", OLD)
 
 
 def test_a_half_started_resource_is_stopped_after_a_change_and_a_cleanup() -> None:
