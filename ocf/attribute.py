@@ -52,7 +52,9 @@ def _start(call: Call) -> Exit:
 
 
 def _stop(call: Call) -> Exit:
-    if not _is_stopped(call):
+    # A node without a controller stops its resources itself, and a failed stop would make its watchdog reboot it.
+    # If the attribute survives, the next probe fails, and the cluster repeats the stop.
+    if not _is_stopped(call) and _value(call) is not None:
         node_attributes.publish(call, _name(call), call.text("inactive_value"))
     _marker(call).remove()
     return Exit.OK

@@ -2,7 +2,7 @@
 
 import pytest
 
-from ocf import HealthCPU, HealthIOWait, HealthSMART, SysInfo, ifspeed
+from ocf import HealthCPU, HealthIOWait, HealthSMART, SysInfo, attribute, ifspeed
 from ocf.agent import Exit
 from ocf.lib import call_timeouts, cpu_usage, node_attributes
 from tests.unit.ocf.call import call
@@ -100,3 +100,14 @@ def test_speed_of_stacked_interfaces(published, tmp_path, monkeypatch, interface
 def test_invalid_value_is_named_and_changes_nothing(published, module, name, value):
     assert f"parameter {name}: {value!r}" in call(module.AGENT, "start", {name: value}).errors
     assert (call(module.AGENT, "monitor", {name: value}).code, published) == (Exit.NOT_RUNNING, [])
+
+
+def test_attribute_stops_without_a_controller_and_is_reset_later(published, monkeypatch):
+    assert call(attribute.AGENT, "start").code == Exit.OK
+    with monkeypatch.context() as outage:
+        outage.setattr(attribute, "cluster_answer", lambda *_: None)
+        outage.setattr(node_attributes, "call_tool", lambda *_: "not connected")
+        assert [call(attribute.AGENT, action).code for action in ("stop", "monitor")] == [Exit.OK, Exit.NOT_RUNNING]
+    monkeypatch.setattr(attribute, "cluster_answer", lambda *_: 'name="flag" host="n1" value="1"')
+    assert [call(attribute.AGENT, action).code for action in ("monitor", "stop")] == [Exit.GENERIC, Exit.OK]
+    assert published == [("1",), ("0",)]
