@@ -21,13 +21,15 @@ _TEMPERATURE = re.compile(
 """The temperature in smartctl's output for ATA, NVMe and SCSI drives."""
 _NVME_LIMIT = re.compile(r"^Warning +Comp\. Temp\. Threshold: +([1-9][0-9]*)", re.MULTILINE)
 _USUAL_NVME_LIMIT = 70
+_FIRST_DRIVE = "/dev/sda"
+_SCANNED = re.compile(r"^(/dev/\S+) -d (\S+)", re.MULTILINE)
 _PLAUSIBLE = range(-127, 255)
 """Values outside this range, such as -128, 255 or 0 kelvin, stand for a missing sensor."""
 
 
 def _drives(call: Call) -> list[list[str]]:
     """Return the arguments of smartctl that select each drive."""
-    drives, kinds = call.text("drives").split(), call.text("devices").split()
+    drives, kinds = (call.text("drives") or _FIRST_DRIVE).split(), call.text("devices").split()
     if not drives or not all(drive.startswith("/dev/") for drive in drives):
         fail(Exit.ARGS, f"parameter drives: {call.text('drives')!r} is not a list of paths in /dev")
     if not kinds:
@@ -35,6 +37,15 @@ def _drives(call: Call) -> list[list[str]]:
     if len(kinds) != len(drives):
         fail(Exit.ARGS, f"parameter devices: {call.text('devices')!r} must list exactly one type per drive")
     return [["-d", kind, drive] for kind, drive in zip(kinds, drives, strict=True)]
+
+
+def _scan(call: Call) -> list[list[str]]:
+    """Return the arguments of smartctl for every drive that it finds, unless the parameters select the drives."""
+    if call.text("drives") or call.text("devices"):
+        return []
+    found = _SCANNED.findall(call_timeouts.run([call.text("smartctl"), "--scan"], call.limit_s / 4).output)
+    # The scan guesses `scsi` for SATA drives too, and smartctl then omits their attributes.
+    return [[drive] if kind == "scsi" else ["-d", kind, drive] for drive, kind in found]
 
 
 def _validate(call: Call) -> None:
@@ -64,18 +75,22 @@ def _update(call: Call) -> Exit:
     program = call.text("smartctl")
     if shutil.which(program) is None:
         fail_not_installed(f"{program} is not installed", "smartmontools")
+    scanned = _scan(call)
     reports = {
         " ".join(drive): call_timeouts.run([program, "-H", "-c", "-A", *drive], call.limit_s / 2)
-        for drive in _drives(call)
+        for drive in scanned or _drives(call)
     }
     colours = {drive: _colour(call, report.output) for drive, report in reports.items()}
+    if scanned and any(colours.values()):  # A scan also finds devices without SMART, such as a BMC's virtual media.
+        colours = {drive: colour for drive, colour in colours.items() if colour or reports[drive].code is None}
     # An unreadable drive must neither hide the failure of another drive, nor count as healthy.
     if worst := min(colours.values(), key=("red", None, "yellow", "green").index):
         node_attributes.publish(call, "#health-smart", worst, call.text("dampen"))
-    for drive, report in reports.items():
+    for drive, colour in colours.items():
+        report = reports[drive]
         if report.code is None:
             fail(Exit.GENERIC, f"smartctl timed out for {drive}")
-        if colours[drive] is None:
+        if colour is None:
             fail(Exit.NOT_INSTALLED, f"no SMART status for {drive}: {report.output.strip().rpartition(chr(10))[2]}")
     return Exit.OK
 
@@ -88,7 +103,12 @@ AGENT = Agent(
     "Run it as a clone with allow-unhealthy-nodes=true, and set the cluster property node-health-strategy.",
     parameters=(
         node_attributes.state_parameter(),
-        Parameter("drives", "Drives", "Space-separated paths of the drives.", default="/dev/sda", reloadable=True),
+        Parameter(
+            "drives",
+            "Drives",
+            "Space-separated paths of the drives. By default, all drives that report a SMART status are checked.",
+            reloadable=True,
+        ),
         Parameter(
             "devices", "Device types", "One type for 'smartctl -d' per drive, separated by spaces.", reloadable=True
         ),

@@ -111,3 +111,16 @@ def test_attribute_stops_without_a_controller_and_is_reset_later(published, monk
     monkeypatch.setattr(attribute, "cluster_answer", lambda *_: 'name="flag" host="n1" value="1"')
     assert [call(attribute.AGENT, action).code for action in ("monitor", "stop")] == [Exit.GENERIC, Exit.OK]
     assert published == [("1",), ("0",)]
+
+
+@pytest.mark.parametrize(
+    ("second", "colour"), [(PASSED.replace("PASSED", "FAILED!"), "red"), ("Unknown USB bridge", "green")]
+)
+def test_all_drives_are_checked_by_default(published, monkeypatch, second, colour):
+    outputs = {
+        "--scan": "/dev/sda -d scsi # /dev/sda, SCSI device\n/dev/nvme0 -d nvme # /dev/nvme0, NVMe device\n",
+        "-H -c -A /dev/sda": PASSED,
+        "-H -c -A -d nvme /dev/nvme0": second,
+    }
+    monkeypatch.setattr(call_timeouts, "run", lambda run, _: call_timeouts.CommandExit(0, outputs[" ".join(run[1:])]))
+    assert (call(HealthSMART.AGENT, "start", {"smartctl": "/bin/true"}).code, published) == (Exit.OK, [(colour,)])
