@@ -38,7 +38,7 @@ CLUSTER_OPTIONS = (
         "duration",
         "15min",
         "Sets how often the scheduler runs when nothing has changed",
-        "Rules with date_spec can take effect late by up to this interval. 0 disables the periodic runs.",
+        "0 disables the periodic runs.",
     ),
     without_effect(
         Setting(

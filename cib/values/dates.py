@@ -256,6 +256,20 @@ def add_duration(instant: int, duration: Duration, zone: tzinfo = UTC) -> int:
     return instant_at(day, second, zone) + duration.hours * 3600 + duration.minutes * 60 + duration.seconds
 
 
+def next_pattern_change(instant: int, pattern: DatePattern, zone: tzinfo = UTC) -> int:
+    """Return the next time at which a `date_spec` can begin or cease to match.
+
+    The result is never later than the next full hour of local time, so daylight saving changes need no special case.
+    """
+    second = wall_clock(instant, zone)[1]
+    waits = [3600 - second % 3600]
+    for unit, low, high in pattern.ranges:
+        if size := {"seconds": 1, "minutes": 60}.get(unit):
+            edges = (0, low or 0, 0 if high is None else high + 1)
+            waits += ((edge * size - second - 1) % (60 * size) + 1 for edge in edges)
+    return instant + min(waits)
+
+
 def compare_with_pattern(instant: int, pattern: DatePattern, zone: tzinfo = UTC) -> int:
     """Compare a time with a `date_spec`, and return 0 if it matches.
 

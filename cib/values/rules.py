@@ -13,7 +13,14 @@ from datetime import UTC, tzinfo
 
 import msgspec
 
-from cib.values.dates import DatePattern, Duration, add_duration, compare_with_pattern, parse_moment
+from cib.values.dates import (
+    DatePattern,
+    Duration,
+    add_duration,
+    compare_with_pattern,
+    next_pattern_change,
+    parse_moment,
+)
 from cib.values.scalars import compare_versions, leading_integer, leading_number
 from ipc.text.integer_parsing import is_number
 
@@ -226,6 +233,7 @@ def compare_with_date(condition: DateCondition, context: RuleContext) -> str:
         return MALFORMED
     now = context.now
     if condition.pattern is not None:
+        context.note_recheck(next_pattern_change(now, condition.pattern, context.zone))
         order = compare_with_pattern(now, condition.pattern, context.zone)
         return DURING if order == 0 else BEFORE if order < 0 else AFTER
     start, end = _bounds(condition, context)

@@ -173,6 +173,18 @@ def test_ranges_are_inclusive_and_gt_and_lt_are_exclusive(
     assert context.recheck_at == recheck
 
 
+@pytest.mark.parametrize("spec", ['hours="13-14"', 'minutes="10-12"', 'hours="12" minutes="59-" seconds="20-29"'])
+def test_a_date_spec_is_evaluated_again_whenever_its_result_changes(spec: str) -> None:
+    rule = date_rule('operation="date_spec"', f'<date_spec id="s" {spec}/>')
+    now, changes = NOON + 7, 0
+    while now < NOON + 4 * 3600:
+        context = RuleContext(now=now)
+        result, now = holds(rule, context), context.recheck_at
+        assert holds(rule, RuleContext(now=now - 1)) is result
+        changes += holds(rule, RuleContext(now=now)) is not result
+    assert changes == (2 if "hours" in spec else 8)
+
+
 def test_times_without_a_date_apply_daily() -> None:
     office = date_rule('operation="in_range" start="09:00Z" end="17:00Z"')
     rule = parse_rule(etree.fromstring(office))
