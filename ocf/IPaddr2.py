@@ -183,8 +183,8 @@ PARAMETERS = (
         "preferred_lft",
         "IPv6 preferred lifetime",
         "Number of seconds for which an IPv6 address is preferred as a source address, or 'forever'.\n"
-        "Use 0 for an address that should only receive connections.",
-        default="forever",
+        "With 0, the node's own connections do not use the address, and so survive its move.",
+        default="0",
     ),
     Parameter(
         "network_namespace",

@@ -117,10 +117,10 @@ CASES = {
         "ip=192.0.2.9", steps="start; ip address del 192.0.2.9/24 dev eth0; monitor; stop", codes="070"),
     "IPv6": address("ip=FD00:0::9 nodad=true preferred_lft=0", "eth0 inet6 fd00::9/64"),
     "IPv6 copy on lo": address(
-        "ip=fd00::9 cidr_netmask=64 lvs_ipv6_addrlabel=true", "fd00::9/128 label 99",
+        "ip=fd00::9 cidr_netmask=64 lvs_ipv6_addrlabel=true preferred_lft=forever", "fd00::9/128 label 99",
         "ip address add fd00::9/128 dev lo nodad"),
     "link-local on two links": address(
-        "ip=fe80::1 cidr_netmask=64 nic=eth0 check_link_status=false", "eth1 inet6 fe80::1/64",
+        "ip=fe80::1 cidr_netmask=64 nic=eth0 check_link_status=false preferred_lft=forever", "eth1 inet6 fe80::1/64",
         steps="start; probe nic=eth1; start nic=eth1; stop; probe; monitor nic=eth1; stop nic=eth1", codes="0700700"),
     "link not checked": address("ip=192.0.2.9 check_link_status=false", steps=NO_CARRIER, codes="00007"),
     "link checked": address(

@@ -121,3 +121,11 @@ def test_ipv6_address_with_zero_preferred_lifetime_is_deprecated(here: Room, pro
     parameters = {"ip": "fd00:11::9", "nic": "eth0", "cidr_netmask": "64", "preferred_lft": "0"}
     assert codes(here, provider, "start", parameters) == (0,)
     assert "fd00:11::9/64 scope global deprecated" in here.run("ip -6 address show dev eth0")
+
+
+@pytest.mark.parametrize(("given", "source"), [({}, "fd00:11::1"), ({"preferred_lft": "forever"}, "fd00:11::9")])
+def test_own_connections_avoid_an_ipv6_virtual_ip_by_default(here: Room, given: dict[str, str], source: str) -> None:
+    here.run("ip address add fd00:11::1/64 dev eth0 nodad")
+    parameters = {"ip": "fd00:11::9", "nic": "eth0", "cidr_netmask": "64", "nodad": "true", **given}
+    assert codes(here, "pacekeeper", "start", parameters) == (0,)
+    assert f"src {source} " in here.run("ip -6 route get fd00:11::8")
