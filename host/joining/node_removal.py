@@ -32,8 +32,21 @@ def retired_paths(directories: NodeDirectories, *, on_corosync: bool) -> list[Pa
     new cluster would inherit its voters and its cluster stack.
     """
     state = (directories.state / name for name in ("pengine", state_file.FILE_NAME, cluster_stack.FILE_NAME))
-    own = [directories.config / AUTHKEYS, directories.cib, *state]
-    return [CONF, KEY, DATABASE, *own] if on_corosync else own
+    own = [directories.cib, *state]
+    return [CONF, *own] if on_corosync else own
+
+
+def credential_paths(directories: NodeDirectories, *, on_corosync: bool) -> list[Path]:
+    """Return the paths that are deleted on a removed node, because they would still give access to its cluster."""
+    own = [*(directories.config / name for name in (AUTHKEYS, DIRECTORY, "remote")), directories.state / "secrets"]
+    return [KEY, DATABASE, *own] if on_corosync else own
+
+
+def _delete(path: Path) -> None:
+    if path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path)
+    else:
+        path.unlink(missing_ok=True)
 
 
 def _retire(path: Path) -> None:
@@ -53,16 +66,19 @@ def deconfigure(directories: NodeDirectories) -> None:
     release()
 
 
-def leave_cluster(directories: NodeDirectories) -> None:
+def leave_cluster(directories: NodeDirectories, *, is_last: bool = False) -> None:
     """Stop this node and deactivate its cluster configuration.
 
-    Do the same for Corosync, which would otherwise keep trying to rejoin. Raises Failure or OSError.
+    Do the same for Corosync, which would otherwise keep trying to rejoin. The last node has the only copy of the
+    credentials, so it renames them instead of deleting them. Raises Failure or OSError.
     """
     on_corosync = local_corosync.is_engine()
     node_service_control.stop()
     try:
         for path in (directories.config / HA_CF, *retired_paths(directories, on_corosync=on_corosync)):
             _retire(path)
+        for path in credential_paths(directories, on_corosync=on_corosync):
+            (_retire if is_last else _delete)(path)
         for pattern in RING_STATE_FILES if on_corosync else ():
             for path in RING_STATE.glob(pattern):
                 path.unlink()

@@ -14,7 +14,6 @@ from functools import partial
 
 from cib.configuration import voters
 from crmd.client import ClientError
-from crmd.remote_access.remote_node_certificates import DIRECTORY
 from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ip_addresses import is_loopback
@@ -25,7 +24,14 @@ from host.joining import firewalld
 from host.joining.host_facts import addresses_of
 from host.joining.join_checks import same_but_for_case
 from host.joining.machine_setup import nodes_of_stack
-from host.joining.node_removal import REMOVED, RING_STATE, RING_STATE_FILES, leave_cluster, retired_paths
+from host.joining.node_removal import (
+    REMOVED,
+    RING_STATE,
+    RING_STATE_FILES,
+    credential_paths,
+    leave_cluster,
+    retired_paths,
+)
 from host.joining.remote_node_admission import remote_names
 from host.joining.setup_steps import warn_offline_nodes
 from host.retrying import MEMBERSHIP_CHANGING, retry
@@ -52,11 +58,11 @@ from manage.status.queries import node_is_online, running_on
 
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = (
-    f'set -e; rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
+    'set -e; while [ "$1" != -- ]; do rm -rf -- "$1"; shift; done; shift; '
     f'for path; do [ ! -e "$path" ] || {{ rm -rf -- "$path{REMOVED}"; mv "$path" "$path{REMOVED}"; }}; done; '
     "! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null"
 )
-"""The shell equivalent of what `host.joining.node_removal` does on the removed node. The first argument is ha.cf."""
+"""The shell equivalent of `host.joining.node_removal`. It deletes the paths before `--`, and renames the others."""
 _PUT_AWAY_COROSYNC = "".join(f"rm -f {RING_STATE / pattern}; " for pattern in RING_STATE_FILES)
 LEAVE_S_MAX = 60.0
 """Generous timeout for a stopped node to disappear from the membership."""
@@ -126,7 +132,7 @@ def _remove_local(context: ProcedureContext, name: str) -> None:
             context.info("the cluster would be dissolved" if is_last else f"{name} would leave the cluster")
         elif is_last:
             evacuate_node(context, name, force=False)
-            leave_cluster(NodeDirectories.from_environment())
+            leave_cluster(NodeDirectories.from_environment(), is_last=True)
             context.info(f"{name} was the last node: the cluster is dissolved")
         else:
             leave_as_member(context, force=False)
@@ -363,15 +369,17 @@ def _stop(context: ProcedureContext, name: str, ha_cf: str, *, is_off: bool) -> 
     _wait_until_gone(context, name, LEAVE_S_MAX)
     # Move ha.cf aside, or the node would rejoin at its next boot.
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
-    paths = retired_paths(NodeDirectories.from_environment(), on_corosync=on_corosync)
-    aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, *map(str, paths)], FILE_S_MAX)[0]
+    directories = NodeDirectories.from_environment()
+    deleted = credential_paths(directories, on_corosync=on_corosync)
+    paths = (*deleted, "--", ha_cf, *retired_paths(directories, on_corosync=on_corosync))
+    aside = run_on([name], ["sh", "-c", script, "sh", *map(str, paths)], FILE_S_MAX)[0]
     if aside.code:
         context.warning(
             f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, "
             "or it will rejoin the cluster at its next start"
         )
         return  # A node that can still start must be able to reach the others.
-    record = str(NodeDirectories.from_environment().config / firewalld.RECORD)
+    record = str(directories.config / firewalld.RECORD)
     closed = run_on([name], ["sh", "-c", firewalld.CLOSE, "sh", record], FILE_S_MAX)[0]
     if closed.code:
         context.warning(f"{name}: cannot close the cluster's ports in firewalld: {command_error_text(closed)}")

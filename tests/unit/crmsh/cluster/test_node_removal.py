@@ -10,12 +10,14 @@ import pytest
 from host.joining import node_removal as local_removal
 from host.setup import removal
 from ipc import exit_codes
+from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
 HA_CF = "node alpha beta gamma\nbcast eth0\n"
+CREDENTIALS = ("authkeys", "machines/ca.key", "remote/ca.key", "state/secrets/power/password")
 HEARTBEAT = '#!/bin/sh\n[ "$NODE" != gamma ] || { echo "vip did not stop" >&2; exit 1; }\necho "$NODE: $1" >>"$LOG"\n'
 
 
@@ -94,15 +96,29 @@ def test_nodes_that_could_not_be_updated_are_reported(cib: Path, monkeypatch: py
     assert 'uname="beta"' not in ran.cib
 
 
-def test_removed_node_keeps_its_cib_and_key_under_other_names(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_removed_node_keeps_its_cib_but_no_credentials(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = cib.parent / "beta/ha.d"
-    for name in ("authkeys", "state/cib/cib.xml", "state/cib.removed/older"):
+    for name in (*CREDENTIALS, "state/cib/cib.xml", "state/cib.removed/older"):
         (files / name).parent.mkdir(parents=True, exist_ok=True)
         (files / name).touch()
     other_machines(cib.parent, cib.parent / "ha.d", monkeypatch, programs={"heartbeat": HEARTBEAT})
     assert run(cib, "cluster remove -q -y -c BETA").err == ""
     left = sorted(str(path.relative_to(files)) for path in files.rglob("*") if path.is_file())
-    assert left == ["authkeys.removed", "ha.cf.removed", "state/cib.removed/cib.xml"]
+    assert left == ["ha.cf.removed", "state/cib.removed/cib.xml"]
+
+
+@pytest.mark.parametrize("is_last", [False, True])
+def test_only_the_last_node_keeps_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_last: bool) -> None:
+    for name in CREDENTIALS:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    monkeypatch.setattr(local_removal, "local_corosync", Mock(is_engine=lambda: False))
+    for name in ("node_service_control", "release"):
+        monkeypatch.setattr(local_removal, name, Mock())
+    directories = NodeDirectories(tmp_path, tmp_path / "state", tmp_path / "run", tmp_path / "log")
+    local_removal.leave_cluster(directories, is_last=is_last)
+    assert not any((tmp_path / name).exists() for name in CREDENTIALS)
+    assert sum(path.is_file() for path in tmp_path.rglob("*")) == (len(CREDENTIALS) if is_last else 0)
 
 
 @pytest.mark.parametrize("code", [exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE])
@@ -119,7 +135,8 @@ def test_files_are_renamed_before_corosync_stops(tmp_path: Path, monkeypatch: py
     for name in ("local_corosync", "node_service_control", "release"):
         monkeypatch.setattr(local_removal, name, Mock())
     monkeypatch.setattr(local_removal, "service_control", Mock(stop=lambda: at_stop.extend(tmp_path.iterdir())))
-    monkeypatch.setattr(local_removal, "retired_paths", Mock(return_value=[]))
+    for name in ("retired_paths", "credential_paths"):
+        monkeypatch.setattr(local_removal, name, Mock(return_value=[]))
     monkeypatch.setattr(local_removal, "RING_STATE", tmp_path)
     monkeypatch.setattr(local_removal, "_close_ports", lambda _, script="all": at_stop.append(script))
     local_removal.leave_cluster(Mock(config=tmp_path, state=tmp_path, run=tmp_path))
