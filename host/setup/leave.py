@@ -13,6 +13,7 @@ from host.corosync import local_corosync
 from host.corosync.config_rollout import Rollout
 from host.joining.node_removal import leave_cluster
 from host.joining.setup_steps import warn_offline_nodes
+from host.setup.ssh_access import revoke_access
 from ipc.files.node_directories import NodeDirectories
 from manage.actions.edit_configuration import edit
 from manage.actions.nodes import change_attribute, remove_node
@@ -38,6 +39,7 @@ def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
         Rollout(context.backend.client()).remove(name, trial=True)
     if name in known:
         evacuate_node(context, name, force)
+        revoke_access(context, name)
         edit(context.backend, partial(remove_node, name=name), force)
     if on_corosync:
         rollout = Rollout(context.backend.client())

@@ -38,6 +38,7 @@ from host.retrying import MEMBERSHIP_CHANGING, retry
 from host.setup.leave import change_files, evacuate_node, leave_as_member
 from host.setup.machine_state import SetupResult
 from host.setup.remote_nodes import remove_remote_node
+from host.setup.ssh_access import revoke_access
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
@@ -268,6 +269,7 @@ def _remove_traces(context: ProcedureContext, name: str) -> None:
     delete_node_status(context.backend, name, name)
     if context.dry_run:
         return
+    revoke_access(context, name)
     if context.backend.live and local_corosync.is_engine():
         _remove_from_corosync_conf(context, name)
         return

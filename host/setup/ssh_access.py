@@ -4,18 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from cib.configuration import voters
 from host.setup.machine_state import machine_setup, remote_setup
 from ipc.system.node_name import local_node_name
 from manage.actions.procedure import ProcedureContext, ProcedureError
-from manage.actions.run_on_nodes import NodeResult, run_on
-from manage.actions.ssh_keys import RunScript, exchange_keys
+from manage.actions.run_on_nodes import NodeResult, command_error_text, run_on
+from manage.actions.ssh_keys import RunScript, exchange_keys, revoke_key
 from manage.actions.ssh_logins import STEP_S, Login, SshLogins
 
 
 def set_up_cluster(context: ProcedureContext) -> None:
     """Exchange keys between the nodes of the running cluster. Without a running cluster, prepare only this machine."""
     nodes = machine_setup(context.backend).nodes_to_set_up
-    _exchange(context, nodes, lambda script, *arguments: run_on(nodes, ["sh", "-c", script, "sh", *arguments], STEP_S))
+    _exchange(context, nodes, _run_on(nodes))
+
+
+def revoke_access(context: ProcedureContext, name: str) -> None:
+    """Delete the key of a node that is being removed from `authorized_keys` on the other nodes."""
+    others = [node for node in voters(context.backend.parsed()) if node != name]
+    for ran in revoke_key(_run_on(others), name) if context.backend.live else ():
+        if ran.code:
+            context.warning(
+                f"cannot revoke the ssh key of {name} on {ran.node}: {command_error_text(ran)}. "
+                "If root's authorized_keys on that node lists the key, delete it"
+            )
+
+
+def _run_on(nodes: Sequence[str]) -> RunScript:
+    return lambda script, *arguments: run_on(nodes, ["sh", "-c", script, "sh", *arguments], STEP_S)
 
 
 def set_up_with(context: ProcedureContext, logins: SshLogins, first: Login, *, whole_cluster: bool) -> None:
@@ -27,7 +43,7 @@ def set_up_with(context: ProcedureContext, logins: SshLogins, first: Login, *, w
 
     def run(script: str, *arguments: str) -> list[NodeResult]:
         remote = [logins.run(login, script, *arguments) for login in others]
-        return [*remote, *run_on([here], ["sh", "-c", script, "sh", *arguments], STEP_S)]
+        return [*remote, *_run_on([here])(script, *arguments)]
 
     _exchange(context, [here, *(login.host for login in others)], run)
 

@@ -32,6 +32,11 @@ append() {
 while [ $# -gt 0 ]; do append "$1" "$2" "$3"; shift 3; done
 if command -v restorecon >/dev/null; then restorecon -R .; fi
 """
+_REVOKE = """
+if grep -qs -- "$1" authorized_keys; then sed -i --follow-symlinks "/$1/d" authorized_keys; fi
+"""
+_COMMENT = " pacekeeper@"
+"""Precedes the node name in an installed key, and distinguishes it from the keys that an administrator has added."""
 _NAME = re.compile(r"\w[\w.-]*")
 _KEY = re.compile(r"(?:ssh|ecdsa)-[\w-]+ [A-Za-z0-9+/=]+")
 
@@ -47,10 +52,17 @@ def exchange_keys(run: RunScript) -> None:
         keys = [found[0] for line in lines if (found := _KEY.match(line))]
         if not (_NAME.fullmatch(name) and lines and _KEY.match(lines[0])):
             raise Failure(exit_codes.ERROR, f"{ran.node} returned an invalid host name or ssh key")
-        entries += ["authorized_keys", keys[0], f" root@{name}"]
+        entries += ["authorized_keys", keys[0], _COMMENT + name]
         for key in keys[1:]:
             entries += ["known_hosts", f"{name} {key}", ""]
     _checked(run, "install the ssh keys", _INSTALL, *entries)
+
+
+def revoke_key(run: RunScript, node: str) -> Sequence[NodeResult]:
+    """Delete the root key that `exchange_keys` has authorised for a node, and return each machine's result."""
+    if not _NAME.fullmatch(node):
+        return ()
+    return run(f"cd {DIRECTORY} 2>/dev/null || exit 0{_REVOKE}", _COMMENT + node.replace(".", "[.]") + "$")
 
 
 def _checked(run: RunScript, purpose: str, script: str, *arguments: str) -> Sequence[NodeResult]:

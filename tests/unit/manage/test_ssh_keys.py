@@ -41,9 +41,9 @@ def test_existing_keys_and_restrictions_are_kept_and_nothing_is_added_twice(run,
     ssh_keys.exchange_keys(run)
     ssh_keys.exchange_keys(run)
     host = os.uname().nodename
-    new = f"{public(tmp_path / 'b/id_ecdsa')} root@{host}\n"
+    new = f"{public(tmp_path / 'b/id_ecdsa')} pacekeeper@{host}\n"
     assert public(tmp_path / "b/id_ed25519") == protected
-    assert (tmp_path / "a/authorized_keys").read_text() == f"{plain} root@{host}\n{new}"
+    assert (tmp_path / "a/authorized_keys").read_text() == f"{plain} pacekeeper@{host}\n{new}"
     assert (tmp_path / "b/authorized_keys").read_text() == f"restrict {plain}\n{new}"
     assert (tmp_path / "a/known_hosts").read_text() == f"{host} ssh-ed25519 aaaa\n{host} ssh-ed25519 bbbb\n"
 
@@ -53,3 +53,10 @@ def test_nothing_is_authorised_unless_every_machine_supplies_its_keys(run, tmp_p
     with pytest.raises(Failure):
         ssh_keys.exchange_keys(lambda *words: [*run(*words), NodeResult("n3", code, out, "")])
     assert not list(tmp_path.glob("*/authorized_keys"))
+
+
+def test_only_the_installed_key_of_a_removed_node_is_revoked(run, tmp_path):
+    kept = "ssh-rsa A root@n.1\nssh-rsa B pacekeeper@n.10\nssh-rsa C pacekeeper@nx1\n"
+    (tmp_path / "a/authorized_keys").write_text(f"ssh-rsa D pacekeeper@n.1\n{kept}")
+    assert [ran.code for ran in ssh_keys.revoke_key(run, "n.1")] == [0, 0]
+    assert [path.read_text() for path in tmp_path.glob("*/authorized_keys")] == [kept]

@@ -22,6 +22,7 @@ def nodes(monkeypatch, tmp_path):
     nodes = FakeNodes(monkeypatch, tmp_path, *lines, names=ALL)
     (nodes.directories.config / "ha.cf").write_text("node n1 n2 n3\nbcast eth0\n")
     nodes.at_stop = []
+    nodes.on("authorized_keys")
 
     def note_stop(name):
         document = nodes.cluster.controller("n1").document
@@ -50,6 +51,7 @@ def test_a_node_is_empty_and_has_no_vote_when_it_stops(nodes, line, name):
     assert not result.failed, result.err
     assert nodes.at_stop == [(name, False, [])]
     assert len(nodes.cluster.where(f"on-{name}")) == 1
+    assert nodes.ran(f"(?s)authorized_keys.*pacekeeper@{name}") == [each for each in ALL if each != name]
 
 
 @pytest.mark.parametrize(("line", "name"), [("remove -y n3", "n3"), ("remove -F n1", "n1")])
