@@ -11,7 +11,8 @@ the permissions for the actual differences. The user needs write access as follo
   if its content is allowed.
 
 A change that widens the user's own permissions requires write access to the ACL section. This covers changes to the
-ACLs, to `enable-acl`, and to values that the permissions match on.
+ACLs, to `enable-acl`, and to values that the permissions match on. It also covers creating or changing an alert,
+because alert agents run as `hacluster`, to which no ACL applies.
 
 Source: Pacemaker's ACLs. `docs/user/security.md` lists where Pacekeeper is stricter.
 """
@@ -112,6 +113,7 @@ class _WriteCheck:
                 raise self._refusal("remove", old)
             if not self._rights_after(element).write:
                 raise self._access.refusal(f"create {described(element)}")
+            self._check_alert(element)
             return
         was = self._rights_before(old).write or self._rights_before(home).write
         if not (was and (self._rights_after(element).write or self._rights_after(home).write)):
@@ -159,6 +161,7 @@ class _WriteCheck:
     def _changed(self, old: Element, element: Element) -> None:
         if not (self._rights_before(old).write and self._rights_after(element).write):
             raise self._refusal("change", old)
+        self._check_alert(element)
 
     def _created(self, element: Element) -> None:
         parent = element.getparent()
@@ -170,6 +173,7 @@ class _WriteCheck:
         # Wrappers that have only an id need no permission, so a denial names the innermost element.
         if not rights.write and not (inside and _is_bare(element)):
             raise self._access.refusal(f"create {described(element)}")
+        self._check_alert(element)
         for child in inside:
             if child not in self._homes:
                 self._create(child, rights)
@@ -197,6 +201,11 @@ class _WriteCheck:
         # An existing element may have moved into a new one.
         nearest = next((each for each in around if each in self._new or each in self._homes), None)
         return nearest not in self._new and self._document.contains(element)
+
+    def _check_alert(self, element: Element) -> None:
+        """Reject a new or changed part of an alert, unless the user may write the ACL section anyway."""
+        if not self._access.writes_lists and next(element.iterancestors("alerts"), None) is not None:
+            raise self._access.refusal("create or change an alert without write access to the ACLs")
 
     def _check_escalation(self) -> None:
         """Reject a change that widens the user's own permissions, unless the user may write the ACL section anyway."""
