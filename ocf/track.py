@@ -23,6 +23,7 @@ from ocf.lib import iproute
 from ocf.lib.cluster_tools import call_tool
 from ocf.lib.command_check import command_problem
 from ocf.lib.program_output import start_detached
+from ocf.lib.script_security import DEFAULT_USER, command_test
 from ocf.state_file import read_state, write_state
 
 _TOOL = "attrd_updater"
@@ -31,7 +32,6 @@ _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
 _NODE_CONTROLS = ("standby", "maintenance", "terminate", "shutdown")
 _REFRESH_S = 60
 """The interval for rewriting an unchanged attribute, in case it was deleted. Writing costs far more than a check."""
-_SCRIPT_USER = "keepalived_script"
 _NAME_BYTES = 15
 _SIOCGIFFLAGS, _UP_AND_RUNNING = 0x8913, 0x41
 _MATCHES = ("", "exact", "partial", "initial")
@@ -60,7 +60,7 @@ def _script(call: Call) -> str:
 
 def _default_user() -> pwd.struct_passwd:
     try:
-        return pwd.getpwnam(_SCRIPT_USER)
+        return pwd.getpwnam(DEFAULT_USER)
     except KeyError:
         return pwd.getpwuid(os.geteuid())
 
@@ -198,7 +198,20 @@ def _validate_all(call: Call) -> Exit:
     return Exit.OK
 
 
+def _require_safe_script(call: Call) -> None:
+    account = [call.text("user") or _default_user().pw_name, *call.text("group").split()]
+    words = shlex.split(call.text("script"))
+    if words and command_problem(command_test(words, account), call.number("timeout") + 5, pwd.getpwuid(os.geteuid())):
+        fail(
+            Exit.PERMISSION,
+            f"{words[0]} would run as root, but other users can modify it: "
+            "make the script and its directories writable only by root",
+        )
+
+
 def _start(call: Call) -> Exit:
+    if call.flag("script_security"):
+        _require_safe_script(call)
     return _publish(call, _run_check(call, _CheckState(0, 0, -1) if call.flag("init_fail") else None))
 
 
@@ -246,9 +259,16 @@ AGENT = Agent(
         Parameter(
             "user",
             "Script user",
-            f"The user to run the script as. Defaults to {_SCRIPT_USER} if that user exists, otherwise root.",
+            f"The user to run the script as. Defaults to {DEFAULT_USER} if that user exists, otherwise root.",
         ),
         Parameter("group", "Script group", "The group to run the script as. Defaults to the user's primary group."),
+        Parameter(
+            "script_security",
+            "Check the script's permissions",
+            "Make the start fail if the script would run as root although other users can modify it.",
+            "boolean",
+            "false",
+        ),
         Parameter(
             "interface", "Network interface", "The interface to check. It is healthy if it is up and has a carrier."
         ),

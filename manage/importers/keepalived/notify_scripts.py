@@ -17,6 +17,7 @@ from manage.importers.keepalived.script_checks import NOTIFY_SCRIPT_ADVICE, Comm
 from manage.importers.keepalived.settings import Instance
 from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import NodeFile, Verdict
+from ocf.lib.script_security import command_test
 
 _STATES = ("MASTER", "BACKUP", "FAULT", "STOP")
 _USER = "hacluster"
@@ -176,6 +177,15 @@ def _priority(instance: Instance | None, node: str, placement: Placement) -> str
 
 
 def _call(command: Command) -> str:
+    """Return the shell command that runs a notify script. Further arguments may be appended."""
+    if not command.is_protected:
+        return _run(command)
+    refusal = shlex.quote(f"{command.words[0]} was not run, because users other than root can modify it")
+    test = shlex.join(command_test(command.words, command.account))
+    return f"{{ {test} || {{ logger -t notify {refusal}; false; }}; }} && {_run(command)}"
+
+
+def _run(command: Command) -> str:
     if command.account == ("root",):
         return f"run {shlex.join(command.words)}"
     user, *group = map(shlex.quote, command.account) if command.account else ['"$usual"']

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Sequence
 
 from msgspec import Struct
 
 from manage.importers.keepalived.resource_builder import ResourceBuilder
 from manage.importers.proposal import NotImported, Place, Verdict
+from ocf.lib.script_security import DEFAULT_USER, file_test, script_files
 
 _SWITCHES = (
     "^[^#]*(((stop|kill[a-z]*|pidof)[^;|&#]*|start)[ \t]keepalived|keepalived([.]service)?[ \t]+(stop|start|restart))"
@@ -27,20 +27,11 @@ _FINDS_PROCESS = f"{_CODE_LINE}((keepalived|vrrp)[a-z_-]*[.]pid|PPID|{_LOOKUP})"
 _KILLS = _CODE_LINE + r"\bp?kill(all)?\b"
 _MENTIONS = f"{_FINDS_PROCESS}|{_CODE_LINE}keepalived([.]service)?($|[^a-z/._-])"
 """Matches any use of the name, except as part of a directory or file name."""
-_ONLY_ROOT_CAN_MODIFY = """\
-for f in {file} "$(readlink -f -- {file})"; do while [ -e "$f" ]; do
-find -L "$f" -maxdepth 0 ! -uid 0 -o ! '(' -type d -perm -1000 ')' '(' -perm -002 -o -perm -020 ! -gid 0 ')'
-f=${{f%"${{f##*/}}"}}; f=${{f%/}}
-done; done | {{ ! grep -q .; }}"""
-"""Tests a file and its parent directories, both before and after symbolic links are resolved."""
-_DEFAULT_USER = "keepalived_script"
-_INTERPRETER = re.compile(r"(.*/)?((ba|da|k|z)?sh|python[\d.]*|perl)")
 _PROCESS_CHECK = re.compile(r"^(\S*sh -c ')?(\S*/)?(pidof|(killall|pkill) -0) ")
 _NAMED = re.compile(r"(^|[\s'])(/\S*bin/)?keepalived(\.service)?($|[\s';&|>])")
 _NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keepalived\b")
 """Matches a user, database or log tag that is merely named keepalived."""
 _VERDICT = re.compile(r"(&&|\|\||;)\s*exit\b")
-_INTERPRETED = re.compile(r"(?<![\w/.-])/[\w/.-]+\.(?:sh|bash|py|pl)\b")
 CHECK_SCRIPT_ADVICE = "make the check script exit with status 1 instead, and remove its weight"
 NOTIFY_SCRIPT_ADVICE = "remove that command, and use a vrrp_script without a weight to trigger a failover"
 
@@ -92,7 +83,7 @@ def require_script(node: str, command: Command, advice: str, objects: ResourceBu
         objects.note(Verdict.TO_DO, place, f"this command {refers}")
     for user in command.account[:1]:
         objects.require(node, f"id -- {shlex.quote(user)}", f"{place}: there is no user {user}")
-    files = _files(words)
+    files = script_files(words)
     objects.require(node, f"test -x {files[words[0]]}", f"{place}: {words[0]} is missing or not executable")
     for name, file in files.items():
         stops, finds, kills, mentions = (
@@ -105,39 +96,23 @@ def require_script(node: str, command: Command, advice: str, objects: ResourceBu
         _require_safe_permissions(node, command, files, objects)
 
 
-def _files(words: Sequence[str]) -> dict[str, str]:
-    """Return the programs and scripts that a command runs, each with a shell word that expands to its path."""
-    program = shlex.quote(words[0])
-    if "/" not in words[0]:  # 'command -v' would find the shell built-ins test, kill and echo.
-        program = f'"$(IFS=:; for d in $PATH; do test -x "$d"/{program} && echo "$d"/{program} && break; done)"'
-    scripts = _INTERPRETED.findall(" ".join(words[1:]))
-    if _INTERPRETER.fullmatch(words[0]):
-        scripts += re.findall(r"^/[^\s;&|<>]+", next((word for word in words[1:] if not word.startswith("-")), ""))
-    return {words[0]: program} | {path: shlex.quote(path) for path in scripts}
-
-
 def _require_safe_permissions(node: str, command: Command, files: dict[str, str], objects: ResourceBuilder) -> None:
     """Add preflight checks that reject the scripts that enable_script_security prevented from running."""
     place = command.place
     text = (
-        "enable_script_security: the import checks the owners and permissions of the scripts once. The cluster does "
-        "not repeat this check, so keep the scripts writable only by root"
+        "enable_script_security: a node runs no service that depends on a check script with unsafe permissions. "
+        "keepalived ignored such a check"
     )
     objects.note(Verdict.DIFFERS, place, text)
     if not command.account:
         text = (
-            f"keepalived did not run this script, because enable_script_security is set and the user {_DEFAULT_USER} "
+            f"keepalived did not run this script, because enable_script_security is set and the user {DEFAULT_USER} "
             "does not exist: set script_user, or remove the script from the file"
         )
-        objects.require(node, f"id {_DEFAULT_USER}", f"{place}: {text}")
-    user, *group = map(shlex.quote, command.account or (_DEFAULT_USER,))
-    group_id = f"getent group -- {group[0]} | cut -d: -f3" if group else f"id -g -- {user}"
+        objects.require(node, f"id {DEFAULT_USER}", f"{place}: {text}")
     for name, file in files.items():
-        is_privileged = f"{{ id -u -- {user}; {group_id}; }} | grep -qx 0 || test -u {file} || test -g {file}"
         text = (
             f"{name} would run as root, but other users can modify it, which enable_script_security forbids: make "
             "the file and its directories writable only by root, or remove the script from the file"
         )
-        objects.require(
-            node, f"! {{ {is_privileged}; }} || {_ONLY_ROOT_CAN_MODIFY.format(file=file)}", f"{place}: {text}"
-        )
+        objects.require(node, file_test(file, command.account), f"{place}: {text}")

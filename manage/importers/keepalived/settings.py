@@ -274,6 +274,7 @@ class Settings:
         parameters = {"script": shlex.join(command.words), "timeout": str(math.ceil(timeout_s))}
         parameters |= dict(zip(("user", "group"), command.account, strict=False))
         parameters |= {word: str(entries[word].number(1, 10**6)) for word in ("rise", "fall") if word in entries}
+        parameters |= {"script_security": "true"} if command.is_protected else {}
         return parameters | ({"init_fail": "true"} if "init_fail" in entries else {})
 
     def _file_parameters(self, entries: dict[str, Statement]) -> dict[str, str]:

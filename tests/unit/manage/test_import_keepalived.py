@@ -3,6 +3,7 @@
 import os
 import random
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -14,10 +15,14 @@ from manage.cib_backend import FileBackend
 from manage.configuration.working_copy import WorkingCopy
 from manage.importers import active_nodes, apply
 from manage.importers.format_detection import propose
+from manage.importers.keepalived import notify_scripts
 from manage.importers.keepalived.preprocessor import Reader
+from manage.importers.keepalived.script_checks import Command
 from manage.importers.proposal import NotImported, Proposal, Requirement, Source, Verdict, format_preview_notes
+from ocf import track
 from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run
+from tests.unit.ocf.call import call
 
 
 def cib(nodes=("n1", "n2"), configuration="<crm_config/>{nodes}<resources/><constraints/>") -> str:
@@ -608,7 +613,27 @@ def test_script_security_rejects_root_scripts_that_others_can_modify(tmp_path, c
 def test_script_security_requires_the_default_user_and_is_reported():
     proposal, _ = imported("global_defs { enable_script_security }\n" + script() + instance(TRACKS))
     assert "id keepalived_script" in [each.test for each in proposal.requirements]
-    assert "does not repeat this check" in said(proposal, Verdict.DIFFERS)
+    assert "unsafe permissions" in said(proposal, Verdict.DIFFERS)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="changes the owners of files")
+@pytest.mark.parametrize(("owner", "runs"), [("root", True), ("nobody", False)])
+def test_script_security_still_applies_after_the_import(tmp_path, monkeypatch, owner, runs):
+    (program := tmp_path / "script").write_text(f"#!/bin/sh\necho ran >>{tmp_path}/runs\n")
+    (tmp_path / "runs").touch()
+    program.chmod(0o755)
+    security = "global_defs {\nscript_user root\nenable_script_security\n}\n"
+    _, copy = imported(security + CALLERS["check"](str(program)))
+    (pair,) = copy.root.iterfind(".//nvpair[@name='script']")
+    parameters = {each.get("name"): each.get("value") for each in pair.getparent()}
+    notify = notify_scripts._call(Command(None, (str(program),), ("root",), is_protected=True))  # noqa: SLF001
+    shutil.chown(program, owner)
+    monkeypatch.setattr("ocf.agent._DEFAULT_STATE_DIRECTORY", str(tmp_path))
+    monkeypatch.setattr(track, "call_tool", lambda *_: "")
+    assert (call(track.AGENT, "start", parameters).code == 0) is runs
+    subprocess.run(["sh", "-c", f'run() {{ "$@"; }}; logger() {{ :; }}; {notify} MASTER'], check=runs)
+    assert (tmp_path / "runs").read_text() == ("ran\nran\n" if runs else "")
 
 
 def test_address_leaves_a_disabled_interface_to_the_link_check():
