@@ -120,6 +120,7 @@ def _add(
     if role not in (STOPPED, PROMOTED):
         role = UNKNOWN
     location = Location(definition.id, resource, role, mode)
+    location.sets_mode = definition.discovery is not None
     if rule is not None:
         _add_rule_scores(cluster, location, rule, submatches)
     else:

@@ -6,6 +6,9 @@ Source: Pacemaker Explained, "Probes". See also docs/design/scheduler.md.
 from __future__ import annotations
 
 from cib.values.attribute_names import base_name
+from cib.values.scalars import MINUS_INFINITY
+from ipc.access.placeholders import MARK
+from ipc.access.secret_masking import is_secret
 from pengine.constants import (
     ABSENT,
     BUNDLE,
@@ -19,6 +22,7 @@ from pengine.constants import (
     PROMOTED,
     RUNNABLE,
     STOPPED,
+    UNKNOWN,
     UNRUNNABLE_FIRST_BLOCKS,
 )
 from pengine.placement.clone_instances import sort_by_number
@@ -30,6 +34,7 @@ from pengine.transition.remote_orderings import is_failed_remote, is_probed_befo
 from pengine.transition.unfencing import order_after_unfencing
 from pengine.working_set.action_creation import fence_node, operation_key, request, request_ordering
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
+from pengine.working_set.resources import parameters_on
 
 
 def schedule_probes(cluster: Cluster) -> None:
@@ -177,8 +182,23 @@ def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str
 
 
 def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
-    if _is_unknown_on(cluster, resource, node) and _allows_discovery(resource, node):
+    is_due = _is_unknown_on(cluster, resource, node) and _allows_discovery(resource, node)
+    if is_due and not _withholds_secrets(cluster, resource, node):
         _create_probe(cluster, resource, node)
+
+
+def _withholds_secrets(cluster: Cluster, resource: Resource, node: Node) -> bool:
+    """Return whether a probe would send secrets to a remote or guest node from which the resource is banned."""
+    if not (cluster.state.as_run and node.is_remote_kind) or resource.top().kind == BUNDLE:
+        return False
+    lineage = [resource]
+    while (parent := lineage[-1].parent) is not None:
+        lineage.append(parent)
+    locations = [each for item in lineage for each in item.locations if node.index in each.scores]
+    is_banned = any(each.role == UNKNOWN and each.scores[node.index] <= MINUS_INFINITY for each in locations)
+    if not is_banned or any(each.sets_mode for each in locations):
+        return False
+    return any(value == MARK or is_secret(name) for name, value in parameters_on(cluster, resource, node).items())
 
 
 def _is_unknown_on(cluster: Cluster, resource: Resource, node: Node) -> bool:

@@ -103,7 +103,7 @@ class Colocation:
 class Location:
     """A location constraint for one resource: scores by node index."""
 
-    __slots__ = ("id", "mode", "resource", "role", "rule", "scores", "submatches")
+    __slots__ = ("id", "mode", "resource", "role", "rule", "scores", "sets_mode", "submatches")
 
     def __init__(self, identifier: str, resource: Resource, role: int, mode: int) -> None:
         self.id = identifier
@@ -111,6 +111,8 @@ class Location:
         self.role = role
         """The role that the constraint applies to, or UNKNOWN for all roles."""
         self.mode = mode
+        self.sets_mode = False
+        """Whether the constraint has the attribute `resource-discovery`."""
         self.scores: dict[int, int] = {}
         self.rule: Rule | None = None
         self.submatches: tuple[str, ...] = ()

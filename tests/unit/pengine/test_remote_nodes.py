@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from lxml import etree
 
 from pengine.graph import BUNDLE_HOST, BUNDLE_PART, PSEUDO_EVENT, Action
 from pengine.scheduler import schedule
@@ -119,3 +120,24 @@ def test_connection_restarts_although_its_dependants_need_a_remote_probe() -> No
     assert {("far", "start"), ("a", "start")} <= named.keys()
     assert named["a", "start"].actions[0].node_name == "far"
     assert not named["far", "stop"].inputs
+
+
+@pytest.mark.parametrize(
+    ("parameter", "ban", "is_probed"),
+    [
+        (("pin", "lrm://"), {}, False),
+        (("password", "hush"), {}, False),
+        (("state", "/run/db"), {}, True),
+        (("pin", "lrm://"), {"score": "-100"}, True),
+        (("pin", "lrm://"), {"resource-discovery": "always"}, True),
+    ],
+)
+def test_secrets_are_not_sent_to_a_remote_node_from_which_the_resource_is_banned(parameter, ban, is_probed) -> None:
+    root = build(f"{REMOTE}history n1 far start 0\n{RUNS_THERE}primitive db ocf:heartbeat:Dummy\n")[0]
+    parameters = etree.SubElement(root.find(".//primitive[@id='db']"), "instance_attributes", id="given")
+    etree.SubElement(parameters, "nvpair", id="one", name=parameter[0], value=parameter[1])
+    location = {"id": "ban", "rsc": "db", "node": "far", "score": "-INFINITY"} | ban
+    etree.SubElement(root.find(".//constraints"), "rsc_location", location)
+    graph = schedule(unpack_element(root, as_run=True), NOW).graph
+    probed = {each.node_name for step in graph.synapses for each in step.actions if each.task_key == "db_monitor_0"}
+    assert probed == ({"n1", "n2", "far"} if is_probed else {"n1", "n2"})
