@@ -9,19 +9,21 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.requests import Request
 from cib.tree.xml import Element, clone, new_element, to_line
+from ipc import exit_codes
 from ipc.change_intent import intending
 from ipc.lazy_import import on_demand
 from manage.change.instance_layout import may_remove_instances
-from manage.cib_backend import Backend, read_cib
+from manage.cib_backend import Backend, BackendError, read_cib
 from manage.configuration.sections import configuration_in
 
 if TYPE_CHECKING:
     from cib import operations
     from manage.change import operation
-    from manage.configuration import working_copy
+    from manage.configuration import secrets_check, working_copy
 else:
     operations = on_demand("cib.operations")
     operation = on_demand("manage.change.operation")
+    secrets_check = on_demand("manage.configuration.secrets_check")
     working_copy = on_demand("manage.configuration.working_copy")
 
 _REMOVING = ("delete", "replace", "erase")
@@ -36,6 +38,7 @@ def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool
 
     If they remove running resources, their difference is committed as a change, which stops those resources first.
     The requests themselves could then no longer be applied, because they may name the version before the stop.
+    Without `force`, requests that would detach a stored secret from its resource are rejected.
     """
     if not backend.live or not any(map(_may_remove, requests)):
         return backend.apply(requests, force)
@@ -51,6 +54,8 @@ def apply_requests(backend: Backend, requests: Sequence[Request], *, force: bool
     edit = working_copy.WorkingCopy(current, with_status=False)
     edit.replace_configuration(clone(configuration_in(wanted)))
     edit.document.set_attribute(edit.cib, "validate-with", wanted.get("validate-with", ""))
+    if not force and (lost := [each for each in secrets_check.check_stored_secrets(edit) if each.severity == "error"]):
+        raise BackendError(exit_codes.CONFIG, lost[0].sentence(), tuple(each.sentence() for each in lost[1:]))
     if not operation.review_change(backend, edit).to_stop:
         return backend.apply(requests, force)
     with intending():

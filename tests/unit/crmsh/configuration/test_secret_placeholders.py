@@ -9,10 +9,13 @@ from pathlib import Path
 import pytest
 
 from cib.access.masking import without_secrets
+from cib.requests import Request
 from cib.tree.xml import parse_xml, to_text
 from console.drafts.agent_metadata import KnownAgents
 from console.drafts.problems import problems_of
 from console.drafts.text_editing import replace_from_text, whole_text
+from ipc.tool_error import Failure
+from manage.change.raw_requests import apply_requests
 from manage.change.review import Review
 from manage.cib_backend import FileBackend
 from manage.configuration.load_files import parse_text
@@ -205,6 +208,17 @@ def test_a_new_id_that_loses_a_stored_secret_is_rejected(cib, command, how):
     ran = on_cluster(cib, f"configure {command.format(file)}")
     assert (ran.failed, ran.cib) == (True, before)
     assert "'crm configure rename'" in ran.err or "'crm resource secret'" in ran.err
+
+
+def test_a_raw_request_that_loses_a_stored_secret_needs_force(cib):
+    renamed_export(cib)
+    before = cib.read_text()
+    replacement = [Request("replace", xml=before.replace('"app', '"shop').encode())]
+    with pytest.raises(Failure, match="the secret passwd belongs to app"):
+        apply_requests(Cluster(str(cib)), replacement)
+    assert cib.read_text() == before
+    apply_requests(Cluster(str(cib)), replacement, force=True)
+    assert 'id="shop"' in cib.read_text()
 
 
 def test_a_new_id_is_accepted_once_its_secret_is_stored(cib, tmp_path):
