@@ -13,7 +13,6 @@ from pengine.constants import OPTIONAL, ORDERED, RUNNABLE, UNRUNNABLE_FIRST_BLOC
 from pengine.status.digest_check import MATCH, compare_digests
 from pengine.working_set.action_creation import global_pseudo_action, order_actions
 from pengine.working_set.cluster_model import Action, Cluster, Node, Resource
-from pengine.working_set.resources import parameters_on
 
 _RUNTIMES = frozenset({"docker", "podman"})
 _ACTIVATIONS = ("start", "promote")
@@ -120,13 +119,9 @@ def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, no
     """
     if resource.base_id == base_name(removed.id):
         return True
-    if not parameters_on(cluster, resource, node):
-        return False
     history = cluster.history(removed.id, node.name_lower)
-    entries = () if history is None else history.entries
-    if all(entry.task == "stop" for entry in entries):
-        return True
-    return any(compare_digests(cluster, resource, entry, node) == MATCH for entry in entries)
+    entries = [] if history is None else [entry for entry in history.entries if entry.task != "stop"]
+    return not entries or any(compare_digests(cluster, resource, entry, node) == MATCH for entry in entries)
 
 
 def prerequisites(actions: list[Action]) -> set[int]:

@@ -423,11 +423,12 @@ def test_a_change_of_the_runtime_replaces_the_containers():
     assert (len(site.primaries()), site.violations, site.told("result.failed")) == (1, [], [])
 
 
-def test_a_removed_resource_that_cannot_stop_blocks_only_its_replacement():
-    site = Site(primitive("db", PLACE), fencing=False)
+@pytest.mark.parametrize(("same", "different"), [(PLACE, ""), ("", PLACE)], ids=["parameters", "none"])
+def test_a_removed_resource_that_cannot_stop_blocks_only_its_replacement(same, different):
+    site = Site(primitive("db", same), fencing=False)
     site.results[site.where("db")[0], "db", "stop"] = (1, 50)
 
-    site.replace("resources", primitive("renamed", PLACE) + primitive("unrelated"))
+    site.replace("resources", primitive("renamed", same) + primitive("unrelated", different))
     site.run(5000)
 
     assert site.active() == ["db", "unrelated"]
