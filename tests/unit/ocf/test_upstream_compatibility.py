@@ -11,7 +11,7 @@ from ocf import PROVIDERS
 from tests.lab.agent_room import UPSTREAM as OCF_ROOT
 
 WITHOUT_UPSTREAM = ("ipvs", "postgresql", "routing", "track", "vmac")
-OTHER_DEFAULTS = {"check_link_status", "lvs_ipv6_addrlabel", "httpd"}
+OTHER_DEFAULTS = {"check_link_status", "lvs_ipv6_addrlabel", "httpd", "preferred_lft"}
 """The first two keep the behaviour of released clusters. Upstream's nginx agent declares Apache's path."""
 
 
