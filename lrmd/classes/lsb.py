@@ -23,6 +23,8 @@ from lrmd.systemd import drop_in
 
 LSB_VARIABLE = "PACEKEEPER_LSB_DIRS"
 BUS = Path("/run/dbus/system_bus_socket")
+STARTED_ON_DEMAND = ("nfs-common",)
+"""Masked scripts whose daemons systemd starts with the NFS server. Many haresources files list them."""
 
 _OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor", "reload": "reload"}
 """Maps init script actions to the corresponding unit operations."""
@@ -86,7 +88,8 @@ class Scripts:
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         script, found = executable(agent, path), self._handover(path)
         if found.asks and self._units.is_masked_by_package(unit):
-            # An example is Debian's nfs-common, which many haresources files list. Its group must still run.
+            if action not in ("stop", "status") and agent.type not in STARTED_ON_DEMAND:
+                raise AgentNotFound(agent, f"the script does nothing under systemd, because its package masks {unit}")
             return ImmediateResult(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
         hands_over = found.hands_over and not arguments  # The libraries treat the first argument as the action.
         if hands_over and action in _OF_UNITS and has_bus():

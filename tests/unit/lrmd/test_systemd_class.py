@@ -219,10 +219,18 @@ def test_script_of_a_masked_unit_fails_to_start(finder: AgentFinder, init_d: Pat
     assert "SYSTEMD_OFFLINE" in launch(finder, "lsb", "hidden", "stop").environment
 
 
-def test_unit_masked_by_its_package_does_not_block_the_group(finder: AgentFinder, init_d: Path) -> None:
-    (init_d.parent / "lib/systemd/system/common.service").symlink_to("/dev/null")
-    script(init_d / "common", HANDS_OVER)
-    answers = [ask(finder, "lsb", "common", action) for action in ("start", "monitor", "stop")]
+def test_script_masked_by_its_package_fails_to_start(finder: AgentFinder, init_d: Path) -> None:
+    (init_d.parent / "lib/systemd/system/cryptdisks.service").symlink_to("/dev/null")
+    script(init_d / "cryptdisks", HANDS_OVER)
+    with pytest.raises(AgentNotFound, match="does nothing under systemd"):
+        ask(finder, "lsb", "cryptdisks", "start")
+    assert ask(finder, "lsb", "cryptdisks", "stop") == ImmediateResult(OcfExit.OK)
+
+
+def test_nfs_common_does_not_block_the_group(finder: AgentFinder, init_d: Path) -> None:
+    (init_d.parent / "lib/systemd/system/nfs-common.service").symlink_to("/dev/null")
+    script(init_d / "nfs-common", HANDS_OVER)
+    answers = [ask(finder, "lsb", "nfs-common", action) for action in ("start", "monitor", "stop")]
     assert answers == [ImmediateResult(OcfExit.OK), ImmediateResult(OcfExit.UNIMPLEMENTED), ImmediateResult(OcfExit.OK)]
 
 
