@@ -19,6 +19,8 @@ _OWN_STOP_MS = 20_000
 """Without fencing, the time allowed for a remote node to stop its resources, unless `stop-grace` is longer."""
 REPLACED_MS = 10_000
 """The time after which the supervisor kills a hung controller."""
+START_GUARDS = "start-guards"
+"""The entry in `RemoteState.knows` of a remote node that accepts a `GuardList`."""
 INSPECTION_S = 30
 INSPECTION_BYTES_MAX = 256 * 1024
 

@@ -17,6 +17,7 @@ from lrmd.classes.service import ServiceClass
 from lrmd.classes.stonith import StonithClass
 from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
+from lrmd.systemd import start_permits
 
 _ALIAS = "service"
 """The class that is an alias for lsb and systemd."""
@@ -57,7 +58,7 @@ class AgentFinder:
         """Return the command that performs a resource operation.
 
         If no process needs to run, return the operation's result directly. Raise `AgentNotFound` or `SecretMissing` if
-        the operation cannot run.
+        the operation cannot run. Preparing a start opens the start guards of the resource's units.
         """
         if MARK in operation.parameters.values():
             operation = self.with_secrets(operation)
@@ -65,6 +66,7 @@ class AgentFinder:
         if found is None:
             reason = f"the class {operation.agent.standard!r} is not supported. Use one of {', '.join(RUN)}"
             raise AgentNotFound(operation.agent, reason)
+        start_permits.before_operation(operation)
         return found.prepare(operation)
 
     def with_secrets(self, operation: Operation) -> Operation:

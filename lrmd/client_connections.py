@@ -11,7 +11,8 @@ from ipc.log.record import Note
 from ipc.transport.client_limits import UnprivilegedClients
 from ipc.transport.unix_sockets import Connection
 from lrmd.agent_queries import TOOL_ACTIONS, ToolQueries
-from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello, ListAgents, Refused, RunOnce
+from lrmd.messages import ControllerToExecutor, ExecutorToController, Finished, Hello, ListAgents, Refused, RunOnce
+from lrmd.systemd import start_permits
 from lrmd.wire import MalformedExecutorMessage, decode_from_controller, encode
 
 CONTROLLER = "crmd"
@@ -74,6 +75,8 @@ class ExecutorClients:
 
     def report(self, message: ExecutorToController) -> None:
         """Send a message to the controller."""
+        if isinstance(message, Finished):
+            start_permits.after_operation(message)
         if self._controller is not None:
             self._controller.send(encode(message))
 

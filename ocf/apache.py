@@ -141,8 +141,7 @@ AGENT = Agent(
     version="1.0",
     short="Apache web server",
     long="Starts and stops an Apache web server. Each monitor requests a page. The server can use the distribution's\n"
-    "configuration or a custom file. Disable the system's own service with 'systemctl disable apache2'.\n"
-    "A stop allows half of its timeout for current requests to finish.",
+    "configuration or a custom file. A stop allows half of its timeout for current requests to finish.",
     parameters=(
         Parameter(
             "configfile",

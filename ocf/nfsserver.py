@@ -112,7 +112,7 @@ def _monitor(call: Call) -> Exit:
         fail(
             Exit.GENERIC,
             "the NFS server is not using nfs_shared_infodir, so it may have been started outside the "
-            "cluster. Run 'systemctl disable --now nfs-server'",
+            "cluster. Run 'systemctl stop nfs-server'",
         )
     states = _states()
     for unit in _required_units(call):
@@ -241,8 +241,8 @@ AGENT = Agent(
     name="nfsserver",
     version="1.0",
     short="NFS server",
-    long="Starts and stops the kernel's NFS server through systemd. Disable the system's own service with\n"
-    "'systemctl disable --now nfs-server'. To preserve client locks across a failover, set nfs_shared_infodir,\n"
+    long="Starts and stops the kernel's NFS server through systemd.\n"
+    "To preserve client locks across a failover, set nfs_shared_infodir,\n"
     "nfs_server_scope and nfs_no_notify, and use a group of Filesystem, nfsserver, exportfs, IPaddr2 and\n"
     "nfsnotify.",
     parameters=(

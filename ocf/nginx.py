@@ -143,8 +143,8 @@ AGENT = Agent(
     short="nginx web and proxy server",
     long="Starts and stops an nginx server and monitors its main process. A monitor with OCF_CHECK_LEVEL 10 also\n"
     "checks the status page, level 20 checks another page, and level 30 runs a command. The server can use the\n"
-    "distribution's configuration or a custom file. Disable the system's own service with\n"
-    "'systemctl disable nginx'. A stop allows half of its timeout for current requests to finish.",
+    "distribution's configuration or a custom file. A stop allows half of its timeout for current requests to\n"
+    "finish.",
     parameters=(
         Parameter(
             "configfile",

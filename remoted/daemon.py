@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any, assert_never
 
 from crmd.daemon.cli_server_process import ToolsProcess
+from crmd.daemon.guard_keeper import GuardKeeper
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.daemon.remote_node_stream import LinkStream
 from crmd.events import FromExecutor, ToExecutor
@@ -37,6 +38,7 @@ from ipc.node_options import action_limit, start_state
 from ipc.system.boot_clock import boot_clock
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
+from lrmd.systemd.guard_list import GuardList
 from remoted.cli_request_relay import ToolRelay
 from remoted.events import (
     Effect,
@@ -97,6 +99,7 @@ class RemoteDaemon:
         self._inspections: dict[int, asyncio.Task[None]] = {}
         self._tools = ToolsProcess(directories.tools_socket, log.note)
         self._secrets = SecretStore(directories, log.note)
+        self._guards = GuardKeeper(directories, log.note)
         self._defect: asyncio.Future[int] = self._loop.create_future()
 
     async def serve(self, bound: socket.socket) -> int:
@@ -107,7 +110,8 @@ class RemoteDaemon:
             self._loop.add_signal_handler(number, self._stop_asked)
         server = await unix_sockets.serve(self._directories.crmd_socket, self._relay.serve)
         executor = asyncio.create_task(self._executor.run())
-        others = [asyncio.create_task(work) for work in (self._listener.run(bound), self._tools.keep())]
+        works = (self._listener.run(bound), self._tools.keep(), self._guards.run())
+        others = [asyncio.create_task(work) for work in works]
         for task in others:
             task.add_done_callback(lambda done: done.cancelled() or done.result())
         self._log.note(Note("notice", "started", f"waiting for the cluster at port {bound.getsockname()[1]}"))
@@ -217,12 +221,14 @@ class RemoteDaemon:
         elif isinstance(message, Inspect):
             if link not in self._inspections:
                 self._inspections[link] = asyncio.create_task(self._inspect(link, message))
-        elif not isinstance(message, ToolBytes | Secrets):
+        elif not isinstance(message, ToolBytes | Secrets | GuardList):
             self._post(FromMember(link, message))
         elif link == self._owner and isinstance(message, ToolBytes):
             self._relay.answered(message)
         elif link == self._owner and isinstance(message, Secrets):
             self._secrets.receive(message)
+        elif link == self._owner and isinstance(message, GuardList):
+            self._guards.set(message)
 
     async def _inspect(self, link: int, request: Inspect) -> None:
         result = await self._inspector.run(request.topic, request.question)

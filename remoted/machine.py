@@ -28,6 +28,7 @@ from crmd.peer_messages import (
     WasFenced,
 )
 from crmd.remote_messages import (
+    START_GUARDS,
     Beat,
     Claim,
     Here,
@@ -338,7 +339,7 @@ class RemoteMachine:
                 unrecorded,
                 in_flight,
                 self._stopping,
-                ("service-reloads",),
+                ("service-reloads", START_GUARDS),
                 self._start_state,
                 self._action_limit,
             )

@@ -15,8 +15,9 @@ from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
 from ipc.transport.framing import MAX_FRAME_BYTES
 from ipc.transport.safe_decoding import msgpack_decoder
+from lrmd.systemd.guard_list import GuardList
 
-IncomingMessage = MemberToMachine | ToolBytes | Secrets | Trust | Inspect
+IncomingMessage = MemberToMachine | ToolBytes | Secrets | Trust | Inspect | GuardList
 
 HANDSHAKES_MAX = 128
 """The maximum number of concurrent handshakes. Beyond it, the oldest one from the busiest address is dropped."""

@@ -44,6 +44,8 @@ from crmd.daemon.cli_server_process import ToolsProcess
 from crmd.daemon.daily_fencing_check import CHECK_CLIENT, DailyFencingCheck
 from crmd.daemon.drill_rollback import UNDO_CLIENT, DrillUndo
 from crmd.daemon.event_loop import EventPump
+from crmd.daemon.guard_distribution import GuardDistribution
+from crmd.daemon.guard_keeper import GuardKeeper
 from crmd.daemon.health_monitor import HealthMonitor
 from crmd.daemon.live_edit_monitor import EDITS_CLIENT, monitor_live_edits
 from crmd.daemon.nightly_drill import DRILL_CLIENT, NightlyDrill
@@ -191,12 +193,14 @@ class ControllerDaemon:
             self._masked,
             write_conditions=lambda: self._core.write_conditions(),
         )
+        self._guards = GuardDistribution(welcome.node, lambda: self._core.document, GuardKeeper(directories, log.note))
         self._machines = RemoteNodeLinks(
             directories,
             lambda: self._core.document,
             self._pump.post,
             self._api.serve_machine,
             self._on_internal_error,
+            self._guards,
         )
         files = IncidentFiles(directories.state / INCIDENTS)
         self._incidents = IncidentTracker(
@@ -280,6 +284,7 @@ class ControllerDaemon:
             self._task(self._authority.run()),
             self._task(self._incidents.run()),
             self._task(self._secrets.run()),
+            self._task(self._guards.run()),
             self._task(monitor_live_edits(self._node, self._persistence, self._core, self._pump.post)),
             self._task(
                 record_missed_renewals(
@@ -451,6 +456,7 @@ class ControllerDaemon:
         """Pass the changed CIB to the components that depend on its settings."""
         self._remote.follow(self._core.document.root.get)
         self._authority.follow(self._core.document)
+        self._guards.changed()
         if self._corosync_conf is not None:
             self._corosync_conf.follow(self._core.document)
 

@@ -1,6 +1,6 @@
 """Performs the network I/O between this member's core and its remote nodes.
 
-Two kinds of traffic bypass the core: requests from tools on a remote node, and secret resource parameters.
+Three kinds of traffic bypass the core: requests from tools on a remote node, secret parameters, and start guards.
 """
 
 from __future__ import annotations
@@ -14,10 +14,11 @@ from typing import TYPE_CHECKING
 
 from cib.configuration import nodes
 from cib.document import Document
+from crmd.daemon.guard_distribution import GuardDistribution
 from crmd.daemon.remote_node_stream import LinkStream, describe_connection_error
 from crmd.events import CloseLink, FromLink, Link, LinkEnded, OpenLink, OverLink
-from crmd.peer_messages import Order
-from crmd.remote_messages import MemberToMachine, Ordered, Secrets, ToolBytes
+from crmd.peer_messages import Order, RemoteState
+from crmd.remote_messages import START_GUARDS, MemberToMachine, Ordered, Secrets, ToolBytes
 from crmd.serving.remote_node_channels import MachineChannels, Serve
 from crmd.serving.remote_node_permissions import CERTIFICATE
 from crmd.serving.remote_node_validation import RemoteNodeMessage
@@ -51,6 +52,7 @@ class RemoteNodeLinks:
         post: Callable[[FromLink | LinkEnded], None],
         serve: Serve,
         broken: Callable[[BaseException], None],
+        guards: GuardDistribution,
     ) -> None:
         """Create the manager of the connections to remote nodes.
 
@@ -61,6 +63,7 @@ class RemoteNodeLinks:
         self._post = post
         self._serve = serve
         self._broken = broken
+        self._guards = guards
         self._open: dict[Link, _Open] = {}
         self._dialing: RemoteNodeConnector | None = None
         self._certificates: dict[str, str] = {}
@@ -150,8 +153,10 @@ class RemoteNodeLinks:
     def _on_message(self, link: Link, tools: MachineChannels, message: RemoteNodeMessage) -> None:
         if isinstance(message, ToolBytes):
             tools.receive(message)
-        else:
-            self._post(FromLink(link, message))
+            return
+        if isinstance(message, RemoteState) and START_GUARDS in message.knows and (stream := self._open[link].stream):
+            self._guards.add_remote(link, stream.send)
+        self._post(FromLink(link, message))
 
     def _ended(self, link: Link, reason: str, *, stranger: bool = False) -> None:
         self._drop(link)
@@ -159,6 +164,7 @@ class RemoteNodeLinks:
 
     def _drop(self, link: Link) -> None:
         entry = self._open.pop(link)
+        self._guards.remove_remote(link)
         if entry.stream is not None:
             entry.stream.close()
         if entry.tools is not None:

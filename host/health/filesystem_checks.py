@@ -10,8 +10,8 @@ from lrmd.messages import Operation
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, WRONG, Finding
 from ocf.lib.block_devices import numbers_of, tag_of
+from ocf.lib.fstab import read_fstab
 from ocf.lib.mounts import Mount, mount_of, read_mounts
-from ocf.lib.system_mounts import boot_devices
 
 FULL_PERCENT = 99
 _DATA_DIRECTORIES = ("pgdata", "datadir", "rundir")
@@ -42,12 +42,13 @@ def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
 
 
 def about_boot_mounts(probes: Iterable[Operation]) -> Iterator[Finding]:
-    """Report the disks of single-node Filesystem resources that /etc/fstab also mounts at boot."""
+    """Report the disks of single-node Filesystem resources that /etc/fstab mounts at boot without a start guard."""
+    at_boot = [each.device for each in read_fstab() if each.is_mounted_at_boot]
     for probe in probes:
         device = probe.parameters.get("device", "")
         if probe.agent.type == "Filesystem" and (device.startswith("/dev/") or tag_of(device)):
             numbers = numbers_of(device, search=True) or frozenset()
-            if any(each == device or numbers & (numbers_of(each, search=True) or set()) for each in boot_devices()):
+            if any(each == device or numbers & (numbers_of(each, search=True) or set()) for each in at_boot):
                 yield Finding.of(
                     RISK,
                     "surroundings.mounted-at-boot",

@@ -1,6 +1,6 @@
 """Inspects each node for problems that monitor operations cannot detect.
 
-These are resource units that start at boot, manually started copies of services, duplicate IP addresses, failing disks
+These are unguarded resource units, manually started copies of services, duplicate IP addresses, failing disks
 and wrong entries in /etc/hosts. They are only reported, never corrected. An agent is run only if a cheap check has
 found a sign of its service.
 """
@@ -32,6 +32,7 @@ from host.health.network_managers import about_network_managers
 from host.health.remote_node_port_check import about_port
 from host.health.sbd_delay_checks import about_local_delays
 from host.health.service_files.examination import hosts_entries
+from host.health.start_guard_checks import about_unguarded_units
 from host.install.system_files import REMOTE
 from host.joining.join_checks import about_resolving
 from ipc.access.secret_masking import MASK
@@ -42,6 +43,7 @@ from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
 from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
+from lrmd.systemd.resource_units import units_of
 from manage.actions.node_inspection import inspect_node
 from manage.actions.remote_node_requests import joined_machines
 from manage.actions.run_on_nodes import PARALLEL_NODES_MAX, map_nodes
@@ -50,7 +52,7 @@ from manage.agents.manual_operations import operation_on
 from manage.agents.metadata import read_metadata
 from manage.cib_backend import Backend
 from manage.common.suggested_fix import advise
-from manage.configuration.systemd_units_check import check_units, is_unit_active, units_of
+from manage.configuration.systemd_units_check import is_unit_active
 from manage.history.log_locations import log_of
 from manage.status.health_finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.stopped_resources import listed
@@ -251,10 +253,7 @@ def inspect_local_node(read: Callable[[], bytes], name: str, scope: Scope | None
         others = [each.name for each in cluster.nodes if each is not node]
         own = tuple(kernel.own_addresses())
         yield Observation(names=_in_hosts(others), own=own, version=VERSION)
-        for report in check_units(document.root):
-            if report.code == "agent.enabled":
-                summary, facts = _ON + report.at(0).sentence(), {"report": report.code, "id": report.id}
-                yield Observation(Finding.of(RISK, "surroundings.unit-enabled", summary, facts=facts))
+        yield from map(Observation, about_unguarded_units(document, node.name))
         primitives = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE and _is_watched(each)]
         probes = [(each, operation_on(cluster, each, "monitor", node)) for each in primitives]
         single = [(each, probe) for each, probe in probes if each.top().kind < CLONE]

@@ -37,6 +37,8 @@ from ipc.files.permissions import make_directory
 from ipc.system.linux_distribution import this_family
 from ipc.system.programs import run_program, systemctl
 from ipc.tool_error import Failure
+from lrmd.systemd import start_guards
+from lrmd.systemd.guard_list import GuardList
 from ocf.lib import process_table
 
 GROUP, USER = "haclient", "hacluster"
@@ -86,6 +88,7 @@ def uninstall() -> None:
     _restore_original_units()
     maintainer_script_guard.remove()
     pcs_wrapper.remove()
+    _remove_start_guards()
     command_links.withdraw()
     heartbeat_unit.withdraw()
     if package_home() is None:
@@ -95,6 +98,14 @@ def uninstall() -> None:
                 with suppress(OSError):  # The directory contains other files.
                     path.parent.rmdir()
     _reload_systemd()
+
+
+def _remove_start_guards() -> None:
+    """Let systemd start the units of the cluster's resources again. Raises Failure."""
+    try:
+        start_guards.install(GuardList())
+    except OSError as error:
+        raise InstallError(f"{error.filename}: {error.strerror}") from None
 
 
 def claim() -> list[Path]:
@@ -135,6 +146,7 @@ def release() -> list[Path]:
     _restore_original_units()
     maintainer_script_guard.remove()
     pcs_wrapper.remove()
+    _remove_start_guards()
     restored = command_links.restore_originals()
     release_unit()
     return restored

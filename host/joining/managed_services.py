@@ -8,10 +8,10 @@ import time
 from collections.abc import Collection, Iterator, Sequence
 
 from cib.document import Document
-from cib.tree.xml import Element, new_element
 from host.joining.messages import Finding, ManagedService
+from lrmd.systemd.resource_units import units_of
 from manage.agents.manual_operations import operation_on
-from manage.configuration.systemd_units_check import UnitsCheck, is_unit_active, units_of
+from manage.configuration.systemd_units_check import is_unit_active
 from manage.status.conditions import cluster_of
 from ocf.lib.mounts import mounted_at, read_mounts
 from pengine.constants import BUNDLE, CLONE, PRIMITIVE
@@ -34,25 +34,17 @@ def managed_services(document: Document) -> tuple[ManagedService, ...]:
 
 
 def about_local_copies(services: Sequence[ManagedService], addresses: Collection[str]) -> Iterator[Finding]:
-    """Report the services that run on this machine or start at its boot. `addresses` are the machine's."""
-    units, mounts = UnitsCheck(_configuration_of(services)), read_mounts()
+    """Report the services that run on this machine. `addresses` are the machine's."""
+    mounts = read_mounts()
     for each in services:
         if active := [unit for unit in units_of(each.standard, each.type) if is_unit_active(unit)]:
-            copy, remedy = f"{active[0]} is running", f"run 'systemctl disable --now {shlex.quote(active[0])}'"
+            copy, remedy = f"{active[0]} is running", f"run 'systemctl stop {shlex.quote(active[0])}'"
         elif each.address and each.address in addresses:
             copy, remedy = f"the address {each.address} is configured", "remove that address"
         elif each.directory and mounted_at(mounts, os.path.normpath(each.directory)):
-            copy, remedy = f"{each.directory} is mounted", "unmount it, and remove it from /etc/fstab"
+            copy, remedy = f"{each.directory} is mounted", "unmount it"
         else:
-            reports = units.warnings_for(each.resource, each.standard, each.type)
-            yield from (Finding(one.at(0).sentence(), refuses=False) for one in reports if one.code == "agent.enabled")
             continue
         effect = "find a second copy and restart the service" if each.is_active else "take control of it"
         text = f"{copy} on this machine, but belongs to the resource {each.resource}. The cluster would {effect}"
         yield Finding(text, remedy, refuses=each.is_active)
-
-
-def _configuration_of(services: Sequence[ManagedService]) -> Element:
-    root = new_element("resources")
-    root.extend(new_element("primitive", {"class": each.standard, "type": each.type}) for each in services)
-    return root

@@ -1,4 +1,4 @@
-"""Finds the running and enabled copies of a service's units before the `service` wizard changes anything."""
+"""Finds the running copies of a service's units before the `service` wizard changes anything."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from functools import partial
 from manage.actions.run_on_nodes import (
     ClusterTransportUnavailable,
     command_error_text,
-    is_local_node,
     map_nodes,
     script,
     through_cluster,
@@ -23,7 +22,6 @@ _LIMIT_S = 20.0
 _STATES = """\
 for unit; do
   ! systemctl is-active --quiet -- "$unit" 2>/dev/null || printf 'running %s\\n' "$unit"
-  [ "$(systemctl is-enabled -- "$unit" 2>/dev/null)" != enabled ] || printf 'enabled %s\\n' "$unit"
 done
 """
 
@@ -43,11 +41,9 @@ def check_service_units(copy: WorkingCopy, values: Mapping[str, str]) -> Checked
             warnings += [f"the units on {node} could not be checked: {answer}"] if answer else []
             continue
         for unit in units:
-            advice = f"Run '{shlex.join(['systemctl', 'disable', '--now', unit])}' on {node}"
+            advice = f"Run '{shlex.join(['systemctl', 'stop', unit])}' on {node}"
             if f"running {unit}" in answer and node != values.get("node"):
                 running.append(f"{unit} is already running on {node}, so the service could start there. {advice}")
-            elif f"enabled {unit}" in answer and not is_local_node(node):  # Each commit checks the local node.
-                warnings.append(f"{unit} is enabled on {node}, so it would start outside the cluster. {advice}")
     return Checked(tuple(running), tuple(warnings))
 
 

@@ -118,14 +118,19 @@ def _is_claimed(path: str) -> bool:
     return False
 
 
+def link_of(device: str) -> str:
+    """Return udev's link for a UUID or label, whether or not it exists. Return any other device unchanged."""
+    tag = tag_of(device)
+    return f"/dev/disk/{_LINKS[tag[0]]}/{_encoded(tag[1])}" if tag else device
+
+
 def path_of(device: str, *, search: bool = False) -> str | None:
     """Return the path of a device, resolving a UUID or label. Return None if it cannot be resolved."""
     tag = tag_of(device)
     if tag is None:
         return device
     name, value = tag
-    link = f"/dev/disk/{_LINKS[name]}/{_encoded(value)}"
-    if os.path.exists(link):
+    if os.path.exists(link := link_of(device)):
         return link
     if not search:
         return None

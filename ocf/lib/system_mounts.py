@@ -1,11 +1,9 @@
 """Identify the mounts that belong to the machine, which no stop may unmount."""
 
-import os
-
 from ocf.lib import block_devices
+from ocf.lib.fstab import read_fstab
 from ocf.lib.mount_sources import is_network
-from ocf.lib.mounts import Mount, unescape
-from ocf.lib.system_config_files import rows
+from ocf.lib.mounts import Mount
 
 SYSTEM_DIRECTORIES = frozenset(
     {"/", "//", "/bin", "/boot", "/boot/efi", "/dev", "/dev/mqueue", "/dev/pts", "/dev/shm", "/efi", "/etc", "/lib"}
@@ -14,10 +12,9 @@ SYSTEM_DIRECTORIES = frozenset(
 """The operating system needs these directories, so a resource cannot use them as mount points."""
 
 
-def boot_devices(directory: str | None = None) -> list[str]:
-    """Return the devices that /etc/fstab mounts at boot, on the given directory or anywhere."""
-    entries = [words for words in rows("/etc/fstab") if words[2:] and "noauto" not in "".join(words[3:4]).split(",")]
-    return [unescape(device) for device, place, *_ in entries if directory in (None, os.path.normpath(unescape(place)))]
+def boot_devices(directory: str) -> list[str]:
+    """Return the devices that /etc/fstab mounts on a directory at boot."""
+    return [each.device for each in read_fstab() if each.directory == directory and each.is_mounted_at_boot]
 
 
 def is_system_mount(mount: Mount) -> bool:

@@ -48,7 +48,8 @@ SHELLS = {
         "agent_spawn", "agent_worker", "classes", "client", "client_connections", "containers", "daemon",
         "failed_service_logs", "metadata_cache", "python_agent_process", "saved_secrets", "saved_state_files",
         "supervisor_link", "systemd.dbus_client", "systemd.drop_in", "systemd.init_script", "systemd.journal",
-        "systemd.operation", "systemd.service_check", "agent_log_relay", "target_watcher",
+        "systemd.operation", "systemd.service_check", "agent_log_relay", "target_watcher", "systemd.start_guards",
+        "systemd.start_permits", "systemd.fstab_guards",
     },
     "pengine": {"__main__", "local_timezone"},
     "remoted": {

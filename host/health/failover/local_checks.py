@@ -33,9 +33,9 @@ from ipc.system.programs import ProgramError, ProgramTimeout, run_program
 from lrmd.classes.agent_class import AgentNotFound, Launch
 from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
+from lrmd.systemd.resource_units import units_of
 from manage.agents.agent_process import finder
 from manage.agents.manual_operations import operation_on
-from manage.configuration.systemd_units_check import units_of
 from ocf import apache, nginx
 from ocf.agent import AgentError, Call
 from ocf.lib import process_search

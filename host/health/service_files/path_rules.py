@@ -9,6 +9,7 @@ import stat
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 
+from ipc.system import start_guard_files
 from ocf.lib.mount_sources import is_network
 from ocf.lib.mounts import is_within, read_mounts
 
@@ -23,7 +24,7 @@ _NODE_SPECIFIC = (
         "crypttab", "lvm", "mdadm", "mdadm.conf", "multipath", "default/grub*",
     )),
     "*/__pycache__", "*/.git", "*/lost+found", "*~", "*.swp", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.bak",
-    "*.orig", "*.log", "*.log.*", "*.pid", "*.lock", "*.sock",
+    "*.orig", "*.log", "*.log.*", "*.pid", "*.lock", "*.sock", f"*/{start_guard_files.NAME}",
 )  # fmt: skip
 _DATABASES = (".db", ".sqlite", ".sqlite3")
 _DATA_FILES = (*(each + end for each in _DATABASES for end in ("", "-wal", "-shm", "-journal")), ".rdb", ".aof", ".out")

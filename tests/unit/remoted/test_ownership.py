@@ -76,7 +76,7 @@ def test_takeover_from_a_connected_owner(owner, other, wins):
 
     if wins:
         assert isinstance(answer, RemoteState)
-        assert answer.knows == ("service-reloads",)  # A DC of release 1.2 requires it.
+        assert "service-reloads" in answer.knows  # A DC of release 1.2 requires it.
         assert machine.told(1) == [Owned(f"it is now controlled by {other.standing.member}")]
     else:
         assert answer == Owned("it is controlled by n1, which is still connected to it")

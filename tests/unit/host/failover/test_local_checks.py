@@ -10,7 +10,7 @@ from host.health.failover.node_facts import NodeFacts
 from host.health.failover.requirements import Requirements
 from host.health.failover.units import check_unit
 from ipc.system import read_only_process
-from manage.configuration.systemd_units_check import units_of
+from lrmd.systemd.resource_units import units_of
 from manage.status.conditions import cluster_of
 from tests.unit.host.failover.certificates import certificate_and_key
 from tests.unit.host.failover.test_readiness import NOW, document_of
