@@ -16,6 +16,8 @@ from pathlib import Path
 from signal import Signals
 
 from ipc.files.descriptors import closing_descriptor
+from ipc.files.executor_state import active_resources, running_parameters
+from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from ipc.text.integer_parsing import is_number
 from ocf import agent
@@ -23,10 +25,10 @@ from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.lib import block_devices, call_timeouts
 from ocf.lib.mount_matching import WantedMount, is_surely_other
 from ocf.lib.mount_sources import is_network
-from ocf.lib.mounts import Mount, mounted_at, mounted_below, read_mounts
+from ocf.lib.mounts import Mount, is_within, mounted_at, mounted_below, read_mounts
 from ocf.lib.program_output import run_until_exit
 from ocf.lib.run_program import SYSTEM_PATH
-from ocf.lib.system_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
+from ocf.lib.system_mounts import SYSTEM_DIRECTORIES, belongs_to_machine, is_mounted_at_boot, is_system_mount
 from ocf.lib.unmounting import Deadlines, Eviction, Unmounting, find_owned_mounts, last_line, moved_directory
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
@@ -304,6 +306,56 @@ def _reject_unfinished_stop(call: Call, directory: str, mounts: list[Mount]) -> 
         fail(Exit.GENERIC, f"an unfinished stop has left {moved.source} mounted on {moved.directory}")
 
 
+def _other_mounts(call: Call, directory: str, mounts: list[Mount]) -> list[Mount] | None:
+    """Return the mounts of the resource's disk on other directories, or None if several nodes may mount the device.
+
+    A disk that holds a part of the operating system is not shared, so it also gives None.
+    """
+    if _is_bind(call) or call.text("fstype") in _SHARED or call.meta("clone_max") not in ("", "1"):
+        return None
+    if not (numbers := block_devices.numbers_of(call.text("device"), search=True)):
+        return None
+    found = [each for each in mounts if numbers & (block_devices.numbers_of_mount(each) or frozenset())]
+    return None if any(map(is_system_mount, found)) else [each for each in found if each.directory != directory]
+
+
+def _reject_boot_mount(call: Call, others: list[Mount]) -> None:
+    """Fail on all nodes if /etc/fstab has mounted the disk elsewhere. No stop removes such a mount."""
+    if mount := next(filter(is_mounted_at_boot, others), None):
+        fail(
+            Exit.NOT_CONFIGURED,
+            f"/etc/fstab mounts {call.text('device')} on {mount.directory}, so no node can mount it safely. "
+            "Unmount it and clean up the resource, or correct the parameter device",
+        )
+
+
+def _directories_of_resources() -> set[str]:
+    """Return the mount points of the resources that the cluster runs on this node."""
+    node = NodeDirectories.from_environment()
+    running = (running_parameters(node, each) for each in active_resources(node))
+    given = (each for each in running if "fstype" in each and "bind" not in each.get("options", ""))
+    return {os.path.normpath(each.get("directory", "")) for each in given}
+
+
+def _reject_other_mounts(call: Call, directory: str, mounts: list[Mount]) -> None:
+    """Fail a probe if this node has the disk mounted anywhere, so that no other node mounts it too.
+
+    The cluster then stops the resource on this node. If a stop would leave the mount, the error is fatal.
+    """
+    if (others := _other_mounts(call, directory, mounts)) is None:
+        return
+    _reject_boot_mount(call, others)
+    if others and not _directories_of_resources().isdisjoint(each.directory for each in others):
+        return  # The same name can refer to a local disk on each node, with a resource for each.
+    device, part = call.text("device"), _mount_root(call)
+    if owned := find_owned_mounts(directory, _wanted(call), part):
+        place = f"on {owned.mount.directory}" if owned.mount.directory != directory else "outside the mount table"
+        fail(Exit.GENERIC, f"{device} is mounted {place}, so it must be unmounted before a node mounts it")
+    if whole := next((each for each in others if is_within(part or "/", each.root)), None):
+        text = f"{device} is mounted on {whole.directory}, so no node can mount it safely"
+        fail(Exit.NOT_CONFIGURED, f"{text}. Unmount it and clean up the resource")
+
+
 def _monitor(call: Call) -> Exit:
     if _cannot_have_started(call):
         return Exit.NOT_RUNNING
@@ -311,6 +363,8 @@ def _monitor(call: Call) -> Exit:
     _reject_unfinished_stop(call, directory, mounts)
     mount = mounted_at(mounts, directory)
     if mount is None or is_surely_other(mount, _wanted(call), mounts):
+        if call.is_probe:
+            _reject_other_mounts(call, directory, mounts)
         return Exit.NOT_RUNNING
     if call.check_level >= 20 and "ro" not in _options(call):
         check_by_file(call, mount)
@@ -321,8 +375,10 @@ def _monitor(call: Call) -> Exit:
 
 def check_start(call: Call) -> None:
     """Fail if a start would reject the resource, whatever is mounted by then. See `ocf.lib.trial_run`."""
-    _reject_system_directory(_directory(call))
+    directory = _directory(call)
+    _reject_system_directory(directory)
     _reject_shared_journal(call)
+    _reject_boot_mount(call, _other_mounts(call, directory, read_mounts()) or [])
 
 
 def _start(call: Call) -> Exit:
@@ -344,6 +400,8 @@ def _start(call: Call) -> Exit:
         fail(Exit.GENERIC, f"mounting {directory} would hide {hidden[0].source} on {hidden[0].directory}")
     _reject_shared_journal(call)
     path = _local_device(call)
+    if path is not None:
+        _reject_boot_mount(call, _other_mounts(call, directory, mounts) or [])
     try:
         Path(directory).mkdir(parents=True, exist_ok=True)
     except OSError as error:

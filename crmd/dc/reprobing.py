@@ -18,6 +18,7 @@ from crmd.dc.remote.action_routing import Routes
 from crmd.peer_messages import ForgetOrder
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.configured_primitives import filesystems
 from crmd.recorded.inconclusive_probes import is_tolerated
 from crmd.recorded.live_migrations import may_arrive
 from crmd.recorded.operation_history import ends_with_failure
@@ -54,6 +55,8 @@ class Reprobing:
         """The requests that restore the last failures of stopped resources after their probes."""
         self._repeated: set[ClaimKey] = set()
         self._cleaned_up: set[ClaimKey] = set()
+        self._disabled_disks: set[str] = set()
+        self._disks_version: tuple[int, ...] = ()
 
     def request(self, node: str, resource: str) -> None:
         """Have a resource probed on a node in the next transition."""
@@ -74,15 +77,16 @@ class Reprobing:
     def management_resumed(self, suspended: Suspended, blocked: frozenset[str]) -> bool:
         """Request probes for everything that was unmanaged and is not in `suspended`. Return whether there is any.
 
-        `blocked` names the primitives that wait for a cleanup.
+        Filesystems that were disabled count too. `blocked` names the primitives that wait for a cleanup.
         """
         self._blocked = blocked
+        has_enabled_disk = self._probe_enabled_disks()
         stored = self._upkeep.suspended
         before, self._suspended = self._suspended or stored, suspended
         self._upkeep.set_suspended(Suspended(stored.resources | suspended.resources, stored.nodes | suspended.nodes))
         nodes, primitives = before.nodes - suspended.nodes, set(before.resources - suspended.resources)
         if not nodes and not primitives:
-            return False
+            return has_enabled_disk
         for claim in (each for node in nodes for each in self._ledger.on_node(node)):
             primitives.update(each.primitive for each in (claim, *self._ledger.inside(claim.resource)))
         for node in (*self._cib.node_rows(), *(each.name for each in remote_states(self._cib.document))):
@@ -92,6 +96,32 @@ class Reprobing:
                     self.request(node, name)
         self._outbox.note("notice", "management.resumed", "probing the resources that are managed again")
         return True
+
+    def _probe_enabled_disks(self) -> bool:
+        """Request probes for the filesystems that were disabled until now. Return whether there is any.
+
+        An administrator may have mounted the disk on any node meanwhile, for example to repair or copy its data.
+        """
+        document, before = self._cib.document, self._disabled_disks
+        if self._disks_version == document.version.configuration:
+            return False
+        self._disks_version = document.version.configuration
+        disks = filesystems(document)
+        self._disabled_disks = {each.id for each in disks if each.is_disabled}
+        enabled = [each.id for each in disks if each.id in before and each.id not in self._disabled_disks]
+        if not enabled:
+            return False
+        nodes = (*self._cib.node_rows(), *(each.name for each in remote_states(document)))
+        due = [
+            (node, name)
+            for node in nodes
+            for name in enabled
+            if self._routes.accepts_requests(node) and self._cib.history(node, name)
+            if self._ledger.get(node, name) is None
+        ]
+        for node, name in due:
+            self.request(node, name)
+        return bool(due)
 
     def idle(self) -> None:
         """Record that the probes have finished, so that the next DC does not repeat them."""

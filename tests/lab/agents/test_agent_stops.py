@@ -206,6 +206,19 @@ def test_shared_disk_is_unmounted_even_if_fstab_lists_it(machine, name):
     assert "/run/home" not in machine.place.run("cat /proc/self/mounts")
 
 
+@pytest.mark.parametrize("name", ["Filesystem"])
+def test_probe_finds_the_disk_on_another_directory(machine, name):
+    given = {"device": "/run/disk", "directory": "/run/data", "fstype": "ext4", "options": "loop"}
+    for action in ("monitor", "start"):
+        assert machine.call(name, action, given, probe="yes").code == Exit.NOT_CONFIGURED
+        assert "/etc/fstab mounts /run/disk on /run/home" in machine.said
+    machine.place.run(": >/etc/fstab")
+    assert machine.call(name, "monitor", given, probe="yes").code == Exit.GENERIC
+    assert "/run/disk is mounted on /run/home" in machine.said
+    assert_stops(machine, name, given)
+    assert machine.call(name, "monitor", given, probe="yes").code == Exit.NOT_RUNNING
+
+
 @pytest.mark.parametrize("name", ["nfsserver"])
 @pytest.mark.parametrize("changes", ["nfs_shared_infodir=relative", "nfsv4_only=maybe"])
 def test_invalid_resource_does_not_stop_the_machines_nfs_server(machine, name, changes):
