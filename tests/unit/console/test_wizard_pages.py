@@ -84,4 +84,4 @@ def test_a_wizard_adds_to_a_draft_and_pressing_twice_adds_once(tmp_path: Path) -
 def test_a_wizard_says_how_the_nodes_are_prepared(tmp_path: Path) -> None:
     editor = Editor(tmp_path / "cib.xml", WELL)
     editor.opens("/wizards/apache")
-    assert "<pre>systemctl disable --now apache2</pre>" in editor.page
+    assert "<pre>systemctl stop apache2</pre>" in editor.page

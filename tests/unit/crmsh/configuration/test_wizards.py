@@ -266,10 +266,10 @@ def test_pages_for_other_distributions_have_no_debian_specifics(system: str, be_
             [
                 "Run first on each node, to install the RHEL packages:",
                 "dnf install httpd",
-                "systemctl disable --now httpd",
+                "systemctl stop httpd",
             ],
         ),
-        ("sles", "apache", ["zypper install apache2", "systemctl disable --now apache2"]),
+        ("sles", "apache", ["zypper install apache2", "systemctl stop apache2"]),
         ("sles", "drbd", ["        fence-peer /usr/lib/drbd/crm-fence-peer.9.sh;"]),
         ("debian", "drbd", ["        fence-peer /usr/lib/drbd/crm-fence-peer.sh;"]),
         ("fedora", "nfsserver", ["dnf install nfs-utils"]),
