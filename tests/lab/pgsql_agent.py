@@ -46,7 +46,7 @@ def set_up_pgsql(site: PlainSite) -> None:
     """Create the resources db, dbs and ip on all nodes."""
     if isinstance(site, Site):
         site.says("pg_lsclusters", "online")
-        site.everywhere(block("postgresql.md", "and disable its service"))
+        site.everywhere(block("postgresql.md", "and stop its service"))
     site.everywhere(_PREPARE)
     site.do(_CREATE.format(bin=binaries(), client=CLIENT_ADDRESS), "node1")
     site.everywhere(f"runuser -u postgres -- pg_basebackup -c fast -h node1 -D {DATA}", site.names[1:])
