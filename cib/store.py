@@ -409,6 +409,11 @@ class Store:
         """Whether cib.xml holds a live edit instead of the cluster's configuration."""
         return self._edit_in_file is not None
 
+    @property
+    def may_hold_unsaved_edit(self) -> bool:
+        """Whether a disk error has prevented the last check for edits."""
+        return bool(self._edit_error)
+
     def poll_edits(self) -> None:
         """Call `check_edits`, unless cib.xml has changed since the last poll and may still be incomplete."""
         with suppress(OSError):

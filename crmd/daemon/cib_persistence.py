@@ -22,6 +22,7 @@ from cib.replica import StoreEffect, StoreEvent
 from cib.store import Store
 from cib.typed_views.empty_cib import is_unconfigured
 from crmd import pacemaker_cib_mirror
+from crmd.daemon import unclean_stop
 from crmd.daemon.worker_thread import WorkerThread
 from crmd.messages import Divergence
 from ipc.files.optional_files import text_or_empty
@@ -93,6 +94,7 @@ class Persistence:
 
         for kept in store.take_notes():
             note(kept)
+        self._thread.put(partial(unclean_stop.mark_in_use, directory), lambda _: None, broken)
         self._schedule_export()
         self._schedule_scrub()
 
@@ -155,6 +157,10 @@ class Persistence:
         if is_whole := self._catch_up():
             self._store.check_edits(is_closing=True)
             self._log_notes()
+        if is_whole and not self._store.may_hold_unsaved_edit:
+            unclean_stop.mark_closed(self._directory)
+        else:
+            unclean_stop.mark_in_use(self._directory)
         return is_whole
 
     def _catch_up(self) -> bool:

@@ -57,6 +57,7 @@ from crmd.daemon.scheduler_input_files import InputFiles
 from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.daemon.scheduler_process import SchedulerProcess
 from crmd.daemon.secret_replication import SECRETS_CLIENT, SecretReplication
+from crmd.daemon.unclean_stop import may_hold_live_edit
 from crmd.events import (
     CibPatched,
     CibReplaced,
@@ -647,7 +648,7 @@ def _system_root(directories: NodeDirectories) -> Path | None:
 def _open_store(directories: NodeDirectories) -> Store:
     """Read the CIB. Raises CibError, OSError."""
     machine = _system_root(directories)
-    was_running = directories.cib_loaded.exists()
+    was_running = directories.cib_loaded.exists() or may_hold_live_edit(directories.cib)
     if machine:
         store = open_store(machine, directories.cib, validate, was_running=was_running)
     else:
