@@ -329,6 +329,8 @@ class ActFor(msgspec.Struct, frozen=True, tag=True):
     """The remote client's program name, which the CIB records as the origin of a change."""
     address: str = ""
     """The remote client's network address, for the log."""
+    is_limited: bool = False
+    """Whether ACLs apply to the user's account even without `enable-acl`."""
 
 
 class FromBundle(msgspec.Struct, frozen=True, tag=True):

@@ -4,6 +4,8 @@ A permission marks the elements that its XPath matches. The nearest mark on an e
 forbids all access, `write` allows reading and writing, and `read` allows reading and inherits write access. Without any
 mark, access is denied. The order of permissions is irrelevant.
 
+`enable-acl` applies ACLs to all users. Without it, they apply to users who have a predefined role or a limited account.
+
 Source: Pacemaker's ACLs (the `acls` section and the `enable-acl` option).
 """
 
@@ -30,6 +32,11 @@ from cib.upgrade.to_schema_2 import put_into_roles
 
 EXEMPT = frozenset({"", "root", "hacluster"})
 """Users to whom ACLs never apply. The empty name is used for the cluster's own writes."""
+ROLE_PREFIX = "console-"
+"""The prefix of the IDs of the predefined roles."""
+_PREDEFINED = frozenset(ROLE_PREFIX + name for name in ("look", "operate", "all", "none"))
+_LIMITED = "/limited"
+"""Marks a limited account in the text form of a subject. Nodes of release 1.2 take it for an unknown group."""
 _ORDERED = ("node", "primitive", "group", "clone", "master", "bundle")
 
 
@@ -38,16 +45,20 @@ class Subject(msgspec.Struct, frozen=True):
 
     user: str
     groups: tuple[str, ...] = ()
+    is_limited: bool = False
+    """Whether ACLs apply to this remote account even without `enable-acl`. It may then read until it has a role."""
 
     @classmethod
     def of(cls, text: str) -> Subject:
         """Parse `user:group,group`. User and group names cannot contain these separators."""
-        user, _, groups = text.partition(":")
-        return cls(user, tuple(group for group in groups.split(",") if group))
+        user, _, listed = text.partition(":")
+        groups = listed.split(",")
+        return cls(user, tuple(group for group in groups if group not in ("", _LIMITED)), _LIMITED in groups)
 
     def __str__(self) -> str:
         """Return `user:group,group`, the form used in requests between nodes."""
-        return f"{self.user}:{','.join(self.groups)}" if self.groups else self.user
+        groups = (*self.groups, _LIMITED) if self.is_limited else self.groups
+        return f"{self.user}:{','.join(groups)}" if groups else self.user
 
 
 _ROLES_FROM = (2, 0)
@@ -124,8 +135,17 @@ class Access:
 
 
 def acls_apply(document: Document, subject: Subject) -> bool:
-    """Return whether ACLs are enabled and the user is not exempt from them."""
-    return subject.user not in EXEMPT and cluster_options(document).enable_acl
+    """Return whether ACLs decide what the user may do. Otherwise, the user has full access."""
+    if subject.user in EXEMPT:
+        return False
+    if subject.is_limited or cluster_options(document).enable_acl:
+        return True
+    return any(role.get("id") in _PREDEFINED for role in _roles(document, subject))
+
+
+def reads_by_default(document: Document, subject: Subject) -> bool:
+    """Return whether the user has read-only access because no role has been assigned to the account yet."""
+    return subject.is_limited and not _roles(document, subject) and not cluster_options(document).enable_acl
 
 
 def access_for(document: Document, subject: Subject) -> Access | None:
@@ -166,8 +186,10 @@ def permissions_of(document: Document, subject: Subject) -> Iterator[tuple[str, 
 def may_write_something(document: Document, subject: Subject) -> bool:
     """Return whether the user has any write permission.
 
-    Return True if ACLs do not apply or the `acls` section is absent. This is cheap because no XPath is evaluated.
+    Return True if ACLs do not apply or the `acls` section is hidden. This is cheap because no XPath is evaluated.
     """
+    if reads_by_default(document, subject):
+        return False
     if not acls_apply(document, subject) or document.section("acls") is None:
         return True
     return any(mark is Mark.WRITE for mark, _ in _permissions(document, subject))
@@ -207,24 +229,31 @@ def _base_id(history: Element) -> str:
 
 def _permissions(document: Document, subject: Subject) -> Iterator[tuple[Mark, str]]:
     """Yield the kind and XPath of every permission of the user and the user's groups."""
+    if reads_by_default(document, subject):
+        yield Mark.READ, "/cib"
+    for role in _roles(document, subject):
+        for permission in role.iterchildren("acl_permission"):
+            kind, xpath = _KINDS.get(permission.get("kind", "")), _xpath_of(permission)
+            if kind is not None and xpath:
+                yield kind, xpath
+
+
+def _roles(document: Document, subject: Subject) -> list[Element]:
+    """Return the `acl_role` elements that are assigned to the user or the user's groups."""
     section = document.section("acls")
     if section is None:
-        return
+        return []
     if version_of(document.root.get("validate-with", "")) < _ROLES_FROM:
         section = copy.deepcopy(section)
         put_into_roles(section, [])
     roles = {role.get("id"): role for role in section.iterchildren("acl_role")}
+    assigned: list[str | None] = []
     for entry in elements(section):
         name = entry.get("name") or entry.get("id")
         mine = name == subject.user if entry.tag == "acl_target" else name in subject.groups
-        if entry.tag not in ("acl_target", "acl_group") or not mine:
-            continue
-        for reference in entry.iterchildren("role"):
-            role = roles.get(reference.get("id"))
-            for permission in () if role is None else role.iterchildren("acl_permission"):
-                kind, xpath = _KINDS.get(permission.get("kind", "")), _xpath_of(permission)
-                if kind is not None and xpath:
-                    yield kind, xpath
+        if entry.tag in ("acl_target", "acl_group") and mine:
+            assigned += [reference.get("id") for reference in entry.iterchildren("role")]
+    return [roles[name] for name in assigned if name in roles]
 
 
 def _xpath_of(permission: Element) -> str:

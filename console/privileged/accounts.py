@@ -31,6 +31,7 @@ class Person(Struct, frozen=True):
     password: bool
     certificates: int
     tokens: list[TokenInfo]
+    is_limited: bool = False
 
 
 class ActiveLogin(Struct, frozen=True):
@@ -116,4 +117,6 @@ def _person(users: RemoteUsers, name: str) -> Person:
         if token.user == name
     ]
     certificates = list(users.certificates.values()).count(name)
-    return Person(name, name in users.passwords, certificates, sorted(tokens, key=lambda each: each.ends))
+    return Person(
+        name, name in users.passwords, certificates, sorted(tokens, key=lambda each: each.ends), name in users.limited
+    )

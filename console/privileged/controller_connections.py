@@ -65,7 +65,7 @@ class Connections:
         pair = parse(options, "the CIB").find(".//nvpair[@name='cluster-name']")
         return pair.get("value", "") if pair is not None else ""
 
-    async def make(self, session: LoginSession, address: str) -> socket.socket:
+    async def make(self, session: LoginSession, address: str, *, is_limited: bool) -> socket.socket:
         """Open a connection with the user's permissions, limited to reads for a read-only session.
 
         Raises ClientError.
@@ -74,7 +74,7 @@ class Connections:
             raise ClientError(
                 exit_codes.TRY_AGAIN, f"the console has reached its limit of {CONNECTIONS_MAX} cluster connections"
             )
-        connected = await asyncio.to_thread(self._connect, session.user, address)
+        connected = await asyncio.to_thread(self._connect, ActFor(0, session.user, PROGRAM, address, is_limited))
         if session.looks_only:
             controller, (ours, connected) = connected, socket.socketpair()
             task = asyncio.create_task(proxy_read_only(ours, controller))
@@ -83,7 +83,7 @@ class Connections:
         self._given.append((session, connected))
         return connected
 
-    def _connect(self, user: str, address: str) -> socket.socket:
+    def _connect(self, user: ActFor) -> socket.socket:
         """Open a controller connection that has the permissions of `user`.
 
         Connecting and setting the user can each block for up to ANSWER_S seconds.
@@ -93,7 +93,7 @@ class Connections:
             connected.settimeout(ANSWER_S)
             connected.connect(str(self._controller))
             framed = FramedSocket(connected)
-            framed.send(encode(ActFor(0, user, PROGRAM, address)))
+            framed.send(encode(user))
             answer = decode_reply(framed.receive())
         except (OSError, MalformedClientMessage) as error:
             connected.close()

@@ -137,6 +137,8 @@ class LoggedIn(msgspec.Struct, frozen=True, tag=True):
     """Whether the session began with an API token."""
     session: str = ""
     """The session ID, which stays the same across renewals and is not a credential."""
+    is_limited: bool = False
+    """Whether ACLs apply to the user's account even without `enable-acl`."""
 
 
 class Connected(msgspec.Struct, frozen=True, tag=True):

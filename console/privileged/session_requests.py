@@ -79,7 +79,11 @@ class SessionRequestHandler:
         """Record activity in a session and return its LoggedIn reply."""
         program = is_of_token(session)
         self._presence.note(session, program=program, address=address)
-        return LoggedIn(number, session.user, token, session.began, session.looks_only, program, session.id)
+        is_limited = self._is_limited(session.user)
+        return LoggedIn(number, session.user, token, session.began, session.looks_only, program, session.id, is_limited)
+
+    def _is_limited(self, user: str) -> bool:
+        return user in self._people.users.limited
 
     async def answer(self, asked: Question, now: int) -> ReplyWithDescriptor:
         """Validate the session, then perform the request."""
@@ -132,14 +136,14 @@ class SessionRequestHandler:
     async def _connect(self, asked: Connect, session: LoginSession) -> ReplyWithDescriptor:
         self._presence.note(session, program=is_of_token(session), address=asked.address)
         try:
-            connected = await self._connections.make(session, asked.address)
+            connected = await self._connections.make(session, asked.address, is_limited=self._is_limited(session.user))
         except ClientError as error:
             return Refused(asked.id, error.text, "cluster"), None
         return Connected(asked.id), connected.fileno()
 
     async def _read(self, asked: Read, session: LoginSession) -> ReplyWithDescriptor:
         try:
-            if not await asyncio.to_thread(self._rights.reads_all, session.user):
+            if not await asyncio.to_thread(self._rights.reads_all, session.user, self._is_limited(session.user)):
                 return Refused(asked.id, _HIDDEN, "rights"), None
             return Opened(asked.id), await asyncio.to_thread(self._library.open, asked.kind, asked.name)
         except Unknown:
@@ -149,7 +153,7 @@ class SessionRequestHandler:
 
     async def _manages(self, user: str) -> bool:
         try:
-            return await asyncio.to_thread(self._rights.manages, user)
+            return await asyncio.to_thread(self._rights.manages, user, self._is_limited(user))
         except Unknown:
             return False
 
@@ -210,21 +214,21 @@ class ReadRights:
         self._told: dict[str, tuple[float, _Allowed]] = {}
         """The expiry time and cached permissions of each user."""
 
-    def reads_all(self, user: str) -> bool:
+    def reads_all(self, user: str, is_limited: bool = False) -> bool:
         """Return whether a user may read the whole CIB. Raises `Unknown`."""
-        return self._permissions(user).reads_all
+        return self._permissions(user, is_limited).reads_all
 
-    def manages(self, user: str) -> bool:
+    def manages(self, user: str, is_limited: bool = False) -> bool:
         """Return whether a user may change the ACLs. Raises `Unknown`."""
-        return self._permissions(user).manages
+        return self._permissions(user, is_limited).manages
 
-    def _permissions(self, user: str) -> _Allowed:
+    def _permissions(self, user: str, is_limited: bool) -> _Allowed:
         if user in EXEMPT:
             return _Allowed(reads_all=True, manages=True)
         now = time.monotonic()
         self._told = {name: told for name, told in self._told.items() if told[0] > now}
         if user not in self._told:
-            subject = Subject(user, groups_of(user))
+            subject = Subject(user, groups_of(user), is_limited)
             found = [_allowed(each, subject) for each in self._current_cibs()]
             allowed = _Allowed(all(each.reads_all for each in found), all(each.manages for each in found))
             self._told[user] = (now + HOLDS_S, allowed)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
-from cib.access.acls import EXEMPT, Access, Subject, acls_apply, may_change_status
+from cib.access.acls import EXEMPT, Access, Subject, acls_apply, may_change_status, reads_by_default
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.operations import apply_requests
@@ -55,9 +55,10 @@ class TrialAs(MemoryBackend):
 
 
 def permitted_tasks(document: Document, subject: Subject) -> list[PermittedTask]:
-    """Return which tasks a user could perform with ACLs enabled. `document` must be the unfiltered CIB."""
+    """Return which tasks a user could perform if ACLs applied. `document` must be the unfiltered CIB."""
     trial = MemoryBackend(document)
-    set_property(trial, "enable-acl", "true")
+    if not acls_apply(document, subject):
+        set_property(trial, "enable-acl", "true")
     strict = trial.document
     if subject.user in EXEMPT:
         return [PermittedTask(words, allowed=True) for words, _ in _all(strict, subject)]
@@ -125,6 +126,8 @@ class ClusterUser(Struct, frozen=True):
     """Whether ACLs currently apply to the user. If not, the user has full access."""
     groups: tuple[str, ...] = ()
     """The user's groups on this node, which ACLs can also refer to."""
+    is_default: bool = False
+    """Whether the user has read-only access only because no role has been assigned yet."""
 
 
 class AccessScreen(Struct, frozen=True):
@@ -183,10 +186,14 @@ def access_screen(snapshot: Snapshot, register: AccessRegister, asker: str, grou
             if GROUP in groups[name]:
                 ways.append(f"member of {GROUP} on this node")
     named.setdefault(asker, [])
+    limited = {person.name for person in register.people if person.is_limited}
     return AccessScreen(
         lists=cluster_options(document).enable_acl,
         whole=register.whole,
-        users=[_user(document, Subject(name, groups.get(name, ())), ways) for name, ways in sorted(named.items())],
+        users=[
+            _user(snapshot, Subject(name, groups.get(name, ()), name in limited), ways)
+            for name, ways in sorted(named.items())
+        ],
         logins=register.logins,
         tokens={person.name: person.tokens for person in register.people if person.tokens},
         certificate=register.certificate,
@@ -198,19 +205,19 @@ def rights(snapshot: Snapshot, everybody: AccessScreen, name: str) -> UserRights
     user = next((each for each in everybody.users if each.name == name), None)
     if user is None:
         raise Failure(exit_codes.NO_SUCH, f"user '{name}' does not exist or is not visible to you")
-    subject = Subject(name, user.groups)
+    subject = Subject(name, user.groups, user.is_default)
     return UserRights(user, [] if user.role == UNKNOWN else permitted_tasks(snapshot.reading.document, subject))
 
 
-def _user(document: Document, subject: Subject, ways: list[str]) -> ClusterUser:
-    name = subject.user
+def _user(snapshot: Snapshot, subject: Subject, ways: list[str]) -> ClusterUser:
+    name, document, is_part = subject.user, snapshot.reading.document, snapshot.reading.part is not None
     if name in EXEMPT:
         return ClusterUser(name, ways, ALL, _NOT_LISTED, lists_hold=False, groups=subject.groups)
-    holds = acls_apply(document, subject)
-    if holds and document.section("acls") is None:
+    holds, is_default = acls_apply(document, subject), reads_by_default(document, subject) and not is_part
+    if holds and not is_default and document.section("acls") is None:
         return ClusterUser(name, ways, UNKNOWN, _MAY_NOT_KNOW, lists_hold=True, groups=subject.groups)
     role = role_of(document, subject)
-    return ClusterUser(name, ways, role, ROLE_DESCRIPTIONS[role], holds, subject.groups)
+    return ClusterUser(name, ways, role, ROLE_DESCRIPTIONS[role], holds, subject.groups, is_default)
 
 
 def _authentication_methods(person: Person) -> list[str]:

@@ -119,7 +119,9 @@ class Subscriptions:
             return await self._peers.ask(node, path, cookie, await nodes())
 
         groups = {} if user in EXEMPT else await self._groups.lookup([user])
-        watcher = RestrictedSnapshots(sight.watcher, Subject(user, groups.get(user, ())), looks_only=known.looks_only)
+        watcher = RestrictedSnapshots(
+            sight.watcher, Subject(user, groups.get(user, ()), known.is_limited), looks_only=known.looks_only
+        )
         return RequestContext(
             watcher, user, known.session, sight, connect=connect, still_holds=still_holds, logged_in_at=known.at,
             looks_only=known.looks_only, read=read, ask=ask,

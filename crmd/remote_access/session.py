@@ -39,6 +39,7 @@ class Authenticated:
     password: Password | None
     fingerprint: str = ""
     """The fingerprint of the client certificate, if no password was used."""
+    is_limited: bool = False
 
     def may_stay(self, users: RemoteUsers) -> bool:
         """Return whether the credential that was used for this login is still valid."""
@@ -115,9 +116,9 @@ async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wai
         fingerprint = hashlib.sha256(certificate).hexdigest()
         user = users.certificates.get(fingerprint, "")
         if user and login.user in ("", user):
-            known = Authenticated(user, login.program, None, fingerprint)
+            known = Authenticated(user, login.program, None, fingerprint, user in users.limited)
     elif await check.matches(users, login.user, login.password):
-        known = Authenticated(login.user, login.program, users.passwords[login.user])
+        known = Authenticated(login.user, login.program, users.passwords[login.user], "", login.user in users.limited)
     if known is None:
         await asyncio.sleep(WRONG_LOGIN_PAUSE_S)
         outside.send(Failed(login.id, exit_codes.INSUFFICIENT_PRIVILEGES, _REFUSED))
@@ -142,7 +143,7 @@ async def hand_over(outside: Streams, known: Authenticated, address: str, contro
         )
         return
     try:
-        inside.send(ActFor(0, known.user, known.program, address))
+        inside.send(ActFor(0, known.user, known.program, address, known.is_limited))
         answer = decode_reply(await inside.receive(_CHUNK))
         assert isinstance(answer, Done | Failed), (
             "the controller must answer an ActFor request (act as another user) with Done or Failed"

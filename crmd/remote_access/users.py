@@ -3,6 +3,8 @@
 Each line is `USER scrypt N R P SALT DIGEST`, `USER certificate SHA256` or `USER token SHA256 MADE ENDS all|look`. Salts
 and digests are hexadecimal, and times are seconds since the epoch. `#` begins a comment. A user can have one password
 and any number of certificates and web console tokens.
+
+`USER limited` marks an account to which ACLs always apply. Accounts that release 1.2 created lack this line.
 """
 
 from __future__ import annotations
@@ -57,6 +59,8 @@ class RemoteUsers:
     """The numbers of the invalid lines, counted from 1. They grant no access."""
     tokens: dict[str, StoredToken] = field(default_factory=dict)
     """The API tokens, by the lower-case SHA-256 digest of their secret."""
+    limited: set[str] = field(default_factory=set)
+    """The users to whom ACLs apply even without `enable-acl`."""
 
     def token(self, digest: str, now: int) -> StoredToken | None:
         """Return the token with this digest if it has not expired and its user still exists."""
@@ -120,6 +124,8 @@ def read_users(text: str) -> RemoteUsers:
         match words:
             case []:
                 pass
+            case [name, "limited"] if is_user_name(name):
+                users.limited.add(name)
             case [name, "certificate", fingerprint] if is_user_name(name) and _is_hex(fingerprint, 32):
                 users.certificates[fingerprint.lower()] = name
             case [name, "token", digest, made, ends, ("all" | "look") as rights] if (
@@ -130,7 +136,12 @@ def read_users(text: str) -> RemoteUsers:
                 users.passwords[name] = password
             case _:
                 wrong.append(number)
-    return RemoteUsers(users.passwords, users.certificates, tuple(wrong), users.tokens)
+    return RemoteUsers(users.passwords, users.certificates, tuple(wrong), users.tokens, users.limited)
+
+
+def with_account(text: str, user: str) -> str:
+    """Return the file's contents prepared for a user's credential. A user who has none yet becomes limited."""
+    return text if user in read_users(text).names() else _without(text, user, "limited") + f"{user} limited\n"
 
 
 def with_password(text: str, user: str, password: str, salt: bytes) -> str:
@@ -156,7 +167,10 @@ def without_token(text: str, digest: str) -> str:
 
 
 def without_user(text: str, user: str) -> str:
-    """Return the file's contents without the user's password, certificates and tokens."""
+    """Return the file's contents without the user's password, certificates and tokens.
+
+    The `limited` line remains, because another node may have changed the user's password at the same time.
+    """
     return _without(text, user, "scrypt", "certificate", "token")
 
 

@@ -214,7 +214,7 @@ class ClientAcceptor:
         user's quota.
         """
         user, before = one_line(request.user, NAME_MAX), client.asker
-        client.user = await subject_of(request.user)
+        client.user = await subject_of(request.user, is_limited=request.is_limited)
         if client.remote:  # hacluster, who acts for yet another user
             client.asker = replace(before, acts_for=user)
         else:
@@ -289,12 +289,12 @@ async def account_of(uid: int, *, trusted: bool) -> tuple[str, str]:
     return name, "" if trusted else await subject_of(name)
 
 
-async def subject_of(user: str) -> str:
+async def subject_of(user: str, *, is_limited: bool = False) -> str:
     """Return the `user:groups` string for a user's ACL checks. It is empty for root and hacluster, which are exempt."""
     if user in EXEMPT:
         return ""
     # The lookup may use a directory service that is slow or unavailable.
-    return str(Subject(user, await asyncio.to_thread(groups_of, user)))
+    return str(Subject(user, await asyncio.to_thread(groups_of, user), is_limited))
 
 
 # Identifying local clients

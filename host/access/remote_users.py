@@ -12,7 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.access.acls import Subject, acls_apply
+from cib.access.acls import EXEMPT, Subject
 from cib.requests import Request
 from crmd.remote_access.credential_files import CA, CA_KEY, OWN_CA, SERVER, SESSIONS, USERS
 from crmd.remote_access.users import (
@@ -20,16 +20,19 @@ from crmd.remote_access.users import (
     RemoteUsers,
     StoredToken,
     read_users,
+    with_account,
     with_certificate,
     with_password,
     with_token,
     without_token,
     without_user,
 )
+from ipc.access.user_groups import groups_of
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import confine, make_directory
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
+from manage.actions.acl_roles import describe_access
 from manage.actions.procedure import ProcedureContext, ProcedureError
 from manage.actions.run_on_nodes import put_file
 from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
@@ -83,8 +86,8 @@ def set_port(context: ProcedureContext, port: int) -> None:
 
 def set_password(context: ProcedureContext, user: str, secret: str) -> None:
     """Create a user or change the user's password."""
-    _save_users(context, with_password(users_text(), user, secret, os.urandom(SALT_BYTES)))
-    note_missing_acl(context, user)
+    _save_users(context, with_password(with_account(users_text(), user), user, secret, os.urandom(SALT_BYTES)))
+    report_access(context, user)
 
 
 def issue_certificate(context: ProcedureContext, user: str, target: Path) -> None:
@@ -101,9 +104,9 @@ def issue_certificate(context: ProcedureContext, user: str, target: Path) -> Non
         )
         raise ProcedureError(text) from None
     _write(target, pem)
-    _save_users(context, with_certificate(users_text(), user, fingerprint(pem)))
+    _save_users(context, with_certificate(with_account(users_text(), user), user, fingerprint(pem)))
     context.info(f"{target} contains the private key: give it only to {user}, who must set CIB_cert_file to its path")
-    note_missing_acl(context, user)
+    report_access(context, user)
 
 
 def trust_certificate(context: ProcedureContext, user: str, path: Path) -> None:
@@ -112,8 +115,8 @@ def trust_certificate(context: ProcedureContext, user: str, path: Path) -> None:
         known = fingerprint(_read(path))
     except InvalidCertificate as error:
         raise ProcedureError(f"{path} is not a certificate: {error}") from None
-    _save_users(context, with_certificate(users_text(), user, known))
-    note_missing_acl(context, user)
+    _save_users(context, with_certificate(with_account(users_text(), user), user, known))
+    report_access(context, user)
 
 
 def delete_users(context: ProcedureContext, names: Sequence[str]) -> None:
@@ -187,14 +190,15 @@ def users_text() -> str:
     return _read(_directory() / USERS).decode(errors="replace")
 
 
-def note_missing_acl(context: ProcedureContext, user: str) -> None:
-    """Report if no ACL restricts the user."""
+def report_access(context: ProcedureContext, user: str) -> None:
+    """Report the access that a user has, and how to change it."""
     try:
         document = context.backend.parsed()
     except BackendError:
         return  # users can be added while the cluster is stopped
-    if not acls_apply(document, Subject(user)):
-        context.info(f"no ACL applies to {user}, who can therefore read and change everything")
+    access = describe_access(document, Subject(user, groups_of(user), user in read_users(users_text()).limited))
+    command = f"crm cluster remote role {shlex.quote(user)} ROLE"
+    context.info(access if user in EXEMPT else f"{access}; to change this, run '{command}'")
 
 
 def _save_users(context: ProcedureContext, text: str) -> None:

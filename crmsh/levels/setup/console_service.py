@@ -16,7 +16,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.setup.remote_administration import print_copy_results
 from host.access import remote_users, web_console
-from host.access.remote_users import TOKEN_ID_LENGTH, TOKEN_PREFIX, note_missing_acl, users_text
+from host.access.remote_users import TOKEN_ID_LENGTH, TOKEN_PREFIX, report_access, users_text
 from host.access.web_console import RunningConsole
 from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes
 from pengine.local_timezone import process_zone
@@ -72,7 +72,7 @@ def _create_token(session: ShellSession, user: str, days: int, *, looks_only: bo
         f"send it as 'Authorization: Bearer {TOKEN_PREFIX}…'"
     )
     if not looks_only:
-        note_missing_acl(session, user)
+        report_access(session, user)
 
 
 def _show(session: ShellSession, users: RemoteUsers) -> None:

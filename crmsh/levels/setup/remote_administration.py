@@ -10,20 +10,19 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from cib.configuration import cluster_options
+from cib.access.acls import Subject
 from cib.values.scalars import leading_integer
 from crmd.remote_access.credential_files import DEFAULT_PORT
 from crmd.remote_access.users import is_user_name, read_users
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
 from host.access import remote_users
 from host.access.remote_users import users_text
+from ipc.access.user_groups import groups_of
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
-from manage.actions.acl_roles import NOTHING, ROLE_DESCRIPTIONS, ROLES, assign_role, remove_user_acl
+from manage.actions.acl_roles import NO_ROLE, ROLES, assign_role, describe_access
 from manage.actions.edit_configuration import edit
 from manage.actions.run_on_nodes import is_local_node, known_nodes
 from manage.common.crm_syntax_errors import did_you_mean
-
-_NO_ROLE = "none"
 
 
 class RemoteUser(Struct, frozen=True):
@@ -127,19 +126,11 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 def role(session: ShellSession, arguments: list[str]) -> None:
     """Replace a user's ACL roles with a predefined role."""
     user, wanted = _user(arguments[0]), arguments[1]
-    if wanted not in (*ROLES, _NO_ROLE):
-        expected = f"expected one of {', '.join((*ROLES, _NO_ROLE))}"
+    if wanted not in (*ROLES, NO_ROLE):
+        expected = f"expected one of {', '.join((*ROLES, NO_ROLE))}"
         raise CommandError(f"there is no role '{wanted}'{did_you_mean(wanted, list(ROLES))}", (expected,))
-    if wanted == _NO_ROLE:
-        edit(session.backend, lambda copy: remove_user_acl(copy, user), session.force)
-    else:
-        edit(session.backend, lambda copy: assign_role(copy, user, wanted), session.force)
-    session.info(f"{user} {ROLE_DESCRIPTIONS[NOTHING if wanted == _NO_ROLE else wanted]}")
-    if not cluster_options(session.backend.parsed()).enable_acl:
-        session.info(
-            "ACLs are disabled, so every user has full access; to enable them, run: crm configure property "
-            "enable-acl=true"
-        )
+    edit(session.backend, lambda copy: assign_role(copy, user, wanted), session.force)
+    session.info(describe_access(session.backend.parsed(), Subject(user, groups_of(user))))
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:

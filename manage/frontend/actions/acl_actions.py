@@ -5,23 +5,12 @@ from __future__ import annotations
 from functools import partial
 
 from cib.access.acls import Subject
-from cib.configuration import cluster_options
-from manage.actions.acl_roles import (
-    ALL,
-    LOOK,
-    NOTHING,
-    OPERATE,
-    ROLE_DESCRIPTIONS,
-    assign_role,
-    remove_user_acl,
-    role_of,
-)
+from manage.actions.acl_roles import ALL, LOOK, NO_ROLE, NOTHING, OPERATE, ROLE_DESCRIPTIONS, assign_role, role_of
 from manage.actions.edit_configuration import edit, set_property
 from manage.cib_backend import Backend
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 
 _COMMAND = "crm cluster remote role"
-_OFF = "ACLs are disabled, so all users have full access. This change takes effect when you enable ACLs."
 
 
 def _assign_role(role: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
@@ -30,13 +19,11 @@ def _assign_role(role: str, backend: Backend, order: Order, tell: ProgressCallba
     tell(f"{order.name} {ROLE_DESCRIPTIONS[role]}.")
     if before not in (role, NOTHING):
         tell(f"Previous permissions: {order.name} {ROLE_DESCRIPTIONS[before]}.")
-    _warn_if_acls_disabled(backend, tell)
 
 
 def _remove_roles(backend: Backend, order: Order, tell: ProgressCallback) -> None:
-    edit(backend, lambda copy: remove_user_acl(copy, order.name))
+    edit(backend, lambda copy: assign_role(copy, order.name, NO_ROLE))
     tell(f"{order.name} has no access, unless a group ACL grants it.")
-    _warn_if_acls_disabled(backend, tell)
 
 
 def _switch(value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:
@@ -44,7 +31,7 @@ def _switch(value: str, backend: Backend, order: Order, tell: ProgressCallback) 
     document = backend.parsed()
     set_property(backend, "enable-acl", value)
     if value == "false":
-        tell("Every user who can log in will have full access, and can run any agent as root on every node.")
+        tell("Users without a predefined role may get full access, and can then run any agent as root on every node.")
         return
     section = document.section("acls")
     names = [target.get("id") or "" for target in (() if section is None else section.iterchildren("acl_target"))]
@@ -56,11 +43,6 @@ def _switch(value: str, backend: Backend, order: Order, tell: ProgressCallback) 
 
 def _role_now(backend: Backend, user: str) -> str:
     return role_of(backend.parsed(), Subject(user))
-
-
-def _warn_if_acls_disabled(backend: Backend, tell: ProgressCallback) -> None:
-    if not cluster_options(backend.parsed()).enable_acl:
-        tell(_OFF)
 
 
 KINDS = {
@@ -89,6 +71,6 @@ KINDS = {
         "crm configure property enable-acl=false",
         partial(_switch, "false"),
         leads_nowhere=True,
-        damage="Every user, including read-only users, will be able to change anything and run any agent as root.",
+        damage="Users with a custom ACL or without a role may be able to change anything and run any agent as root.",
     ),
 }

@@ -64,8 +64,10 @@ class RestrictedSnapshots(SnapshotCache):
         document = reading.document
         if reading.part is not None and not reading.part.writes:
             return _ReadOnlyAcl
-        if not acls_apply(document, self._subject):
+        # The role of a user who reads only a part of the CIB may be hidden.
+        subject = self._subject if reading.part is None else Subject(self._subject.user, self._subject.groups)
+        if not acls_apply(document, subject):
             return None
-        if not may_write_something(document, self._subject):
+        if not may_write_something(document, subject):
             return _ReadOnlyAcl
-        return OperatorSnapshot if role_of(document, self._subject) == OPERATE else AclSnapshot
+        return OperatorSnapshot if role_of(document, subject) == OPERATE else AclSnapshot

@@ -150,6 +150,7 @@ def test_remote_administration_prompts_for_the_password_once(make_cluster):
     node, client = lab["node1"], lab.client
     client.boot()
     said(node, "crm cluster remote enable && echo secret | crm cluster remote password admin")
+    said(node, "crm cluster remote role admin all")
     client.run(["sh", "-c", "cat >/root/ca.pem"], stdin=said(node, "cat /etc/ha.d/remote/ca.pem"))
     lab.wait_for("the port is open", lambda: is_open(node))
     login = {"CIB_server": node.address, "CIB_user": "admin", "CIB_ca_file": "/root/ca.pem"}

@@ -41,7 +41,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
 def test_the_rest_api_examples_run_unchanged(machine: Machine) -> None:
     machine.run("crm", "-w", "configure", "primitive", "web", "ocf:pacekeeper:Dummy")
     machine.run("crm", "console", "enable")
-    machine.run("sh", "-c", "echo secret | crm cluster remote password alice")
+    machine.run("sh", "-c", "echo secret | crm cluster remote password alice && crm cluster remote role alice all")
     page = (Path(__file__).parents[3] / "docs/user/rest-api.md").read_text()
     script = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL))
     ran = machine.run("sh", "-ec", f"cd /run\n{script}")

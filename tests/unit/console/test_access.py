@@ -36,8 +36,8 @@ def test_users_credentials_and_sessions_are_listed(tmp_path: Path) -> None:
             await entered(here, other, "bob")
             await entered(here, browser)
             told = words((await browser.get("/access")).text)
-            assert "ACLs are disabled: every user has full access" in told
-            assert "bob has no access: no ACL applies to this user" in told
+            assert "ACLs are disabled: some users have full access without a role" in told
+            assert "bob has no access" in told
             assert "password, 1 token" in told
             assert f"{DIGEST[:8]} alice read-only" in told
             found = (await browser.get("/api/v1/access")).json()

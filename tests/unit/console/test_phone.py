@@ -36,7 +36,7 @@ def test_one_tap_allows_changes_on_the_current_page(console: Served, window: Win
 
 def test_a_role_is_previewed_and_assigned(console: Served, window: Window) -> None:
     window.open(f"{console.address}/access")
-    window.wait_for("ACLs are disabled: every user has full access")
+    window.wait_for("ACLs are disabled: some users have full access")
     window.click("alice")
     window.wait_for("Permissions of alice")
     window.click("Operator")

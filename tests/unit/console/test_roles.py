@@ -113,7 +113,7 @@ def test_operators_are_offered_only_permitted_actions(action: str) -> None:
 
 def test_enabling_acls_previews_each_users_permissions() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
-    assert "ACLs are disabled" in ordered(trial, "access.look")[-1]
+    assert ordered(trial, "access.look") == ["alice has read-only access."]
     told = ordered(trial, "access.all")
     assert told[:2] == [
         "alice has full access.",
@@ -128,10 +128,12 @@ def test_enabling_acls_previews_each_users_permissions() -> None:
 
 def test_removing_roles_from_an_unknown_user_fails() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
+    ordered(trial, "cluster.access-lists", "")
+    before = trial.document.to_bytes()
     for name in ("bob", "web"):
         with pytest.raises(Failure, match="has no ACL entry"):
             ordered(trial, "access.none", name)
-    assert trial.document.to_bytes() == Document.from_bytes(WELL.encode()).to_bytes()
+    assert trial.document.to_bytes() == before
 
 
 def cluster_with(role: str) -> str:

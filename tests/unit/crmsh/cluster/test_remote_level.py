@@ -55,7 +55,7 @@ def test_invalid_port_is_rejected(cib: Path) -> None:
 def test_certificate_grants_access_until_the_user_is_deleted(cib: Path) -> None:
     ran = run(cib, "cluster remote enable", "cluster remote certificate bob", "cluster remote show")
     assert ran.out.endswith("bob: 1 certificate\n")
-    assert "no ACL applies to bob" in ran.err
+    assert "bob has read-only access" in ran.err
     own = cib.parent / "bob.pem"
     assert stat.S_IMODE(own.stat().st_mode) == 0o600
     assert users_of(cib.parent / "remote").certificates == {fingerprint(own.read_bytes()): "bob"}
@@ -102,9 +102,10 @@ def test_the_other_nodes_get_the_same_files_over_ssh(cib: Path, monkeypatch: pyt
 def test_predefined_role_sets_a_users_permissions(cib: Path) -> None:
     ran = run(cib, "cluster remote role alice look", "cluster remote role alice operate")
     assert "alice has read-only access" in ran.err
-    assert "ACLs are disabled" in ran.err
     assert '<role id="console-operate"/>' in ran.cib
     assert '<role id="console-look"/>' not in ran.cib
     assert "did you mean 'operate'?\nexpected one of look" in run(cib, "cluster remote role alice operat").err
+    assert "alice has no access" in run(cib, "cluster remote role alice none").err
+    run(cib, "configure property enable-acl=true")
     assert "<acl_target" not in run(cib, "cluster remote role alice none").cib
     assert "user 'alice' has no ACL entry" in run(cib, "cluster remote role alice none").err
