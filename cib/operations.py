@@ -146,7 +146,7 @@ def _perform_one(
     """Apply one request. Return its result and the ACL permissions that the user has after the change."""
     if request.op == "query":
         return query(document if access is None else access.readable(document), request), access
-    limited = access is not None and not access.sees_all(document)
+    limited = access is not None and not access.sees_every_value(document)
     if access is not None and limited and access.writes_nothing:
         # Reject before any lookup, so that the error does not depend on whether the target is visible.
         raise access.refusal("change anything in the CIB")

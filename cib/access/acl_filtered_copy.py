@@ -5,12 +5,13 @@ from __future__ import annotations
 import copy
 
 from cib.access.element_permissions import NOTHING, Marks, Rights, rights_by
+from cib.access.protected_secrets import protected_values
 from cib.document import Document
 from cib.tree.xml import Element, is_comment, name_of, new_element, shell_of
 
 
 class ReadableCopy:
-    """A copy of a document with only the elements that a user may read.
+    """A copy of a document with only the elements that a user may read, and with the user's view of each secret.
 
     A hidden ancestor of a readable element keeps only its tag and id. The whole document is copied and then pruned,
     which is several times faster than copying selectively.
@@ -35,11 +36,23 @@ class ReadableCopy:
         if remembering:
             for shown, child in zip(root, copied, strict=True):
                 self._originals.update(zip(shown.iter(), child.iter(), strict=True))
+        self._mask(document, root, copied)
         self.bare: set[Element] = set()
         """Original elements of which the copy shows only the tag and id."""
         self.is_empty = not self._prune(document.root, copied, root, NOTHING)
         """Whether nothing is readable. The copy is then an empty `cib` element."""
         self.document = Document(root)
+
+    def _mask(self, document: Document, root: Element, copied: list[Element]) -> None:
+        """Replace the protected values in `root`, which is still a complete copy of the sections `copied`."""
+        protected = protected_values(document, self._marks)
+        holders = {place.element for place in protected}
+        sections = zip(copied, root, strict=True) if holders else ()
+        pairs = (pair for child, shown in sections for pair in zip(child.iter(), shown.iter(), strict=True))
+        copies = {original: shown for original, shown in pairs if original in holders}
+        for place, text in protected.items():
+            if place.element in copies:
+                place._replace(element=copies[place.element]).write(text)
 
     def _prune(self, element: Element, children: list[Element], shown: Element, inherited: Rights) -> bool:
         """Remove hidden content from `shown`, the copy of `element`. Return whether anything readable remains."""

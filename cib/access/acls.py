@@ -22,6 +22,7 @@ from cib.access.element_permissions import NOTHING as NOTHING
 from cib.access.element_permissions import Mark, Marks, rights_by, rights_in
 from cib.access.element_permissions import Rights as Rights
 from cib.access.hide_denied_references import deny_references
+from cib.access.protected_secrets import protected_values
 from cib.access.user_permission_summary import STATUS, Part
 from cib.configuration import cluster_options
 from cib.document import Document
@@ -108,6 +109,10 @@ class Access:
         """
         return self.rights_of(document.root).read and not any(mark is Mark.DENY for mark, _ in self.permissions)
 
+    def sees_every_value(self, document: Document) -> bool:
+        """Return whether the user may read the whole CIB, including its secrets."""
+        return self.sees_all(document) and not protected_values(document, self.marks)
+
     def rights(self, element: Element, inherited: Rights) -> Rights:
         """Return the user's rights to an element whose parent has the rights `inherited`."""
         return rights_by(self.marks.get(element), inherited)
@@ -117,7 +122,7 @@ class Access:
         return rights_in(self.marks, element)
 
     def readable(self, document: Document) -> Document:
-        """Return a copy with only the readable elements. Raise `AccessDeniedError` if there are none."""
+        """Return a copy with only the readable elements and values. Raise `AccessDeniedError` if there are none."""
         copy_ = ReadableCopy(document, self.marks)
         if copy_.is_empty:
             raise self.refusal("read any part of the CIB")

@@ -25,6 +25,8 @@ from ipc.access.secret_masking import (
     shown,
 )
 
+SECRETS_MASKED = "secrets-masked"
+"""The attribute of `status` that marks a restricted user's copy of the CIB in which secrets are masked."""
 _REMOTE_SETTING = re.compile(r"(?:pass|secret|token)\w{0,16}=|user\w{0,4}=[^,%]{1,128}%", re.IGNORECASE)
 _VALUES = ("value", "target-value")
 _NAMED_BY = {"nvpair": "name", "expression": "attribute", "fencing-level": "target-attribute"}
@@ -104,6 +106,11 @@ def without_secrets(top: Element, patterns: tuple[str, ...] = PATTERNS, *, for_r
         for place, masked in found.items():
             Place(copies[place.element], place.attribute).write(masked)
     return copy
+
+
+def has_masked_secrets(cib: Element) -> bool:
+    """Return whether a CIB is a restricted user's copy in which secrets are masked."""
+    return cib.find(f"status[@{SECRETS_MASKED}]") is not None
 
 
 def find_masks(top: Element) -> list[Place]:

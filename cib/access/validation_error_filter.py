@@ -22,7 +22,7 @@ def filter_error(subject: Subject, document: Document, requests: Sequence[Reques
     requests.
     """
     access = access_for(document, subject)
-    if access is None or access.sees_all(document):
+    if access is None or access.sees_every_value(document):
         return error
     known = set(_names_and_values(ReadableCopy(document, access.marks).document.root))
     for request in requests:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from datetime import datetime
+from functools import partial
 from urllib.parse import quote
 
 from msgspec import Struct
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from cib.access.masking import has_masked_secrets
 from cib.values.version import ConfigurationVersion
 from console.history.cache import FileCache
 from console.history.configuration_diff import Changes, changes_in, compared, documents_of, masked_for_peers
@@ -201,6 +203,8 @@ class HistoryQueries:
         later = known.versions[: known.versions.index(chosen)]
         found = await self._version(request, place, chosen)
         current, is_writable = await self._engine.run(lambda: _configuration(request))
+        if await self._engine.run(lambda: has_masked_secrets(snapshot_for(request).reading.document.root)):
+            found = await self._everywhere.reader.run(partial(masked_for_peers, found))
         self._undoing.keep(context_of(request).user, found, later)
         in_force = current if is_writable else b""
         told = await self._everywhere.reader.run(lambda: changes_in(found, in_force, later, known.missing))

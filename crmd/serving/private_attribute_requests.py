@@ -30,6 +30,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.serving.requests import ToolRequests
 from crmd.timers import Timer, TimerOwner
 from ipc import exit_codes
+from ipc.access.secret_masking import shown
 from ipc.time_units import Milliseconds
 
 PRIVATE_TIMER = Timer(TimerOwner.TOOLS, "private")
@@ -191,7 +192,14 @@ class PrivateRequests:
             rights = iter(rights_to(self._cib.document, Subject.of(user), attributes))
         except CibError as error:
             return Failed(0, error.rc, error.text, error.details)
-        values, waiting, gone = (tuple(each for each in kind if next(rights).read) for kind in kinds)
+        values, waiting, gone = (
+            tuple(
+                (node, name, value if right.write else shown(name, value))
+                for (node, name, value), right in zip(kind, rights, strict=False)
+                if right.read
+            )
+            for kind in kinds
+        )
         return PrivateValues(0, values, waiting, tuple((node, name) for node, name, _ in gone))
 
     def _waiting(self) -> list[tuple[str, str, str]]:

@@ -66,6 +66,8 @@ def compare_digests(cluster: Cluster, resource: Resource, entry: HistoryEntry, n
     A recurring operation whose failure has expired gives NEEDS_RESTART, so that it is rescheduled.
     """
     expired = (resource.id, entry.id) in node.expired_entries
+    if entry.digest == MASK and not expired:
+        return MATCH  # In a restricted user's copy of the CIB, the real parameters are unknown.
     recorded = _NEVER_EQUAL if expired else entry.restart_digest
     key = (resource.id, entry.task, entry.interval_ms)
     now = node.digests.get(key)
