@@ -14,6 +14,7 @@ import msgspec
 from jinja2 import Environment, PackageLoader, StrictUndefined, Undefined
 
 from cib.values.scalars import readable_interval
+from ipc.access.secret_masking import PATTERNS, SECRET_HINT
 from manage.common.durations import human_duration
 from manage.frontend.actions.catalogue import Order
 from manage.frontend.view_models.capitalisation import begun
@@ -142,6 +143,8 @@ _TEMPLATES.filters |= {
     "interval": readable_interval,
 }
 _TEMPLATES.globals["static"] = _address
+_TEMPLATES.globals["secret_names"] = "|".join(each.replace("*", r"[\w.-]*") for each in PATTERNS)
+_TEMPLATES.globals["secret_hint"] = SECRET_HINT
 
 
 def load_all() -> None:

@@ -37,6 +37,13 @@ _NAMELESS = "|".join(
 
 It is compiled on first use, because short commands import this module.
 """
+SECRET_HINT = "|".join(
+    (
+        *(each.strip("*") for each in PATTERNS),
+        "pass|pwd|key|credential|%|Bearer|://|mysql|mariadb|redis-cli|ipmitool|curl",
+    )
+)
+"""A case-insensitive expression, also valid in JavaScript, that matches within every text that has a secret."""
 _URL = re.compile(r"(\w[\w+.-]{0,31}://)(?:([^/?#]*)@)?([^/?#;]*)(.*)", re.DOTALL)
 _NAMED = (
     r"(?<![\w-])(?P<dashes>-{0,2})(?P<name>[\w-]{1,64})"

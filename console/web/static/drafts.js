@@ -27,14 +27,29 @@ const keys = (start) => withStorage("localStorage", (kept) => Object.keys(kept).
 const address = `${TYPED}${document.body.dataset.user} ` + form?.dataset.subject;
 const fields = () => [...form.elements].filter((each) => each.name && !["hidden", "password", "submit"].includes(each.type));
 
-/** Mask the secrets in crm syntax or XML. The server restores the masked values that it knows. */
-function masked(text) {
-  const names = String.raw`[\w.-]*(?:passw|passphrase|secret|api_?key)[\w.-]*|community`;
-  const value = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'\\]+`;
+// The server supplies the names of secrets, and a hint that matches within every value that contains one.
+const MASK = "******";
+const names = form?.dataset.secretNames;
+const isSecretName = (name) => new RegExp(`^(?:${names})$`, "i").test(name);
+const mayHaveSecret = (value) => /[=\s]|:\/\//.test(value) && new RegExp(form.dataset.secretHint, "i").test(value);
+
+/**
+ * Mask each value in crm syntax or XML that may have a secret. The server restores the masked values that it knows.
+ * `shown` is the text that the server sent, whose values are already masked.
+ */
+function masked(text, shown) {
+  const value = String.raw`(?:"(?:[^"\\]|\\[^])*"?|'[^']*'?|\\[^]|[^\s"'\\])+`;
+  const inXml = String.raw`"[^"]*"?|'[^']*'?`;
+  const part = new RegExp(String.raw`(<!--|(?<!\S)#)(.*)|([\w.-]+\s*=\s*)?(${text.trimStart().startsWith("<") ? `${inXml}|[^\\s"'<]+` : value})`, "g");
+  const known = new Set(shown.match(part));
   return text
-    .replace(new RegExp(`(^|\\s)(${names})=(${value})`, "gi"), '$1$2="******"')
-    .replace(new RegExp(`(name="(?:${names})"[^>]*?value=)(${value})`, "gi"), '$1"******"')
-    .replace(new RegExp(`(value=)(${value})([^>]*?name="(?:${names})")`, "gi"), '$1"******"$3');
+    .replace(new RegExp(`(name=["'](?:${names})["'][^>]*?value=)(${inXml})`, "gi"), (all, label) => (shown.includes(all) && all.endsWith('"') ? all : `${label}"${MASK}"`))
+    .replace(new RegExp(`(value=)(${inXml})([^>]*?name=["'](?:${names})["'])`, "gi"), `$1"${MASK}"$3`)
+    .replace(part, (all, sign, comment, label = "", given = "") => {
+      if (known.has(all)) return all;
+      if (sign && mayHaveSecret(comment)) return sign === "#" ? "#" : comment.includes("-->") ? "" : sign;
+      return isSecretName(label.replace(/\s*=\s*$/, "")) || mayHaveSecret(given) ? `${label}"${MASK}"` : all;
+    });
 }
 
 const labelOf = (field) => field.labels[0]?.firstChild.textContent.trim() ?? field.name;
@@ -42,8 +57,12 @@ const originals = new Map(); // The value of each field when the editor was open
 
 /** Return a field's value without secrets. The name of a custom attribute is in the field before it. */
 function storedValue(field) {
+  const shown = originals.get(field.name) ?? "";
+  if (field.value === shown) return shown;
+  if (field.matches("textarea")) return masked(field.value, shown);
   const name = field.name.includes("+") && form.elements[field.name.replace(/\.value$/, ".name")];
-  return name && name !== field && masked(`${name.value}=x`) !== `${name.value}=x` ? "" : masked(field.value);
+  if (name && name !== field && isSecretName(name.value)) return "";
+  return mayHaveSecret(field.value) ? shown : field.value;
 }
 
 /** Save the fields that the user has changed, and the version that they were changed in. */
@@ -66,7 +85,7 @@ function restoreInput(kept) {
       form.elements.version.value = kept.version;
       form.elements.content.value = kept.content;
       originals.set(name, was);
-    } else if (!field || labelOf(field) !== label || ![was, value].includes(masked(field.value))) {
+    } else if (!field || labelOf(field) !== label || ![was, value].includes(field.value)) {
       skipped.push(`${label}: ${value || "(not set)"}`);
       continue;
     }
@@ -77,7 +96,7 @@ function restoreInput(kept) {
   const note = document.createElement("p");
   note.className = "notice";
   note.setAttribute("role", "status");
-  note.append("Your unsaved input was restored, except for passwords. ");
+  note.append("Your unsaved input was restored, except for values that may contain passwords. ");
   if (skipped.length) note.append(`Another user has changed these fields, so your values were not restored: ${skipped.join(", ")}. `);
   const button = document.createElement("button");
   button.type = "button";
@@ -143,7 +162,8 @@ for (const key of keys(TYPED).concat(keys(DRAFT))) {
 
 if (form) {
   const kept = recall(address);
-  for (const each of fields()) originals.set(each.name, storedValue(each));
+  // A returned form has the user's own input, which the server has not masked.
+  for (const each of fields()) originals.set(each.name, "returned" in form.dataset ? storedValue(each) : each.value);
   if ("returned" in form.dataset) for (const { name, was } of kept?.edits ?? []) originals.set(name, was);
   else if (kept) restoreInput(kept);
   form.querySelectorAll("textarea").forEach(numberLines);

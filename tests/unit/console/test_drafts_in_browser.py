@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 from tests.unit.console.chromium import READY, Window
 from tests.unit.console.clusters import SICK
 from tests.unit.console.served import Served, log_in
@@ -12,7 +14,7 @@ BACK = "Your unsaved input was restored"
 def typed(name: str, value: str) -> str:
     """Type into a field, as a person does."""
     return f"""(() => {{
-      const field = document.querySelector('[name="{name}"]');
+      const field = document.querySelector('#edit [name="{name}"]');
       field.value = '{value}';
       field.dispatchEvent(new Event('input', {{ bubbles: true }}));
     }})()"""
@@ -84,3 +86,31 @@ def test_saved_input_is_private_to_its_user(console: Served, window: Window) -> 
     log_in(window)
     types_and(pressed("Log out"))
     assert window.tell("Object.keys(localStorage).map((key) => key.split(' ')[0])") == ["typed:root"]
+
+
+TYPED_LINES = """
+# the password: s3cr3t
+primitive a Dummy params api_token=s3cr3t url=https://u:s3cr3t@h/ fake=kept options=user=u,pass=s3cr3t
+primitive b Dummy params cmd="mysql -ps3cr3t" Webhook_URL='s3cr3t' hosts="also kept"
+alert c /bin/true to https://chat.example.com/s3cr3t
+primitive d Dummy params cmd="run --password s3cr3t"""
+TYPED_XML = """<primitive id="a"><!-- token=s3cr3t --><nvpair value="s3cr3t" name="api_token"/>
+<nvpair name="url" value="ftp://u:s3cr3t@h"/><nvpair name="fake" value="kept"/><nvpair name="passwd" value="s3cr3t"""
+
+
+def test_typed_secrets_do_not_reach_the_storage(console: Served, window: Window) -> None:
+    def stored_after(query: str, name: str, text: str) -> str:
+        window.open(f"{console.address}/drafts/new?object=power&{query}")
+        window.wait_for("Edit power")
+        window.wait_until(READY)
+        window.tell(typed(name, json.dumps(text)[1:-1].replace("'", "\\'")))
+        stored = window.tell("JSON.stringify({ ...localStorage })")
+        assert "s3cr3t" not in stored
+        return stored
+
+    stored = stored_after("view=text", "text", TYPED_LINES)
+    assert "fake=kept" in stored
+    assert "also kept" in stored
+    assert '<nvpair name=\\\\\\"fake\\\\\\" value=\\\\\\"kept' in stored_after("view=xml", "text", TYPED_XML)
+    stored_after("view=form", "params.ip", "https://u:s3cr3t@h/")
+    window.complaints[:] = [each for each in window.complaints if '"source": "recommendation"' not in each]
