@@ -14,6 +14,7 @@ from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions, require_separate_bmcs
+from manage.actions.new_secrets import extract_secrets
 from manage.agents.metadata import AgentMetadata
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.load_objects import load_objects
@@ -153,8 +154,13 @@ def fencing_advice(copy: WorkingCopy, agent: str, metadata: AgentMetadata, *, ha
     return setup_advice(copy.document, made, has_arbiter=has_arbiter)
 
 
-def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:
-    """Add fence devices for all nodes and enable fencing. Raises Failure or LanguageError."""
+def place_fencing(
+    copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str], *, uses_secrets: bool = False
+) -> None:
+    """Add fence devices for all nodes and enable fencing. Raises Failure or LanguageError.
+
+    Set `uses_secrets` if the devices' passwords have been stored as secrets.
+    """
     nodes, told = fenceable_nodes(copy.document), DeviceArguments({}, {})
     for question in questions(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
@@ -169,3 +175,5 @@ def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given:
         raise Failure(exit_codes.EXISTS, f"{taken} is already configured: edit the existing device instead")
     require_separate_bmcs(copy.document, made)
     load_objects(copy, [parse_line(line) for line in lines(made)], "update")
+    if uses_secrets:
+        extract_secrets(copy, [device.id for device in made])

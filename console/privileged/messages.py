@@ -113,6 +113,10 @@ class End(msgspec.Struct, frozen=True, tag=True):
     name: str
 
 
+FENCING = "fencing"
+"""The wizard whose values are the passwords of its new devices, with keys of the form `DEVICE/PARAMETER`."""
+
+
 class PrepareWizard(msgspec.Struct, frozen=True, tag=True):
     """A request to run a wizard's checks and store its secrets. The reply is Opened, with JSON, or Refused."""
 

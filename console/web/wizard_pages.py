@@ -25,12 +25,14 @@ from console.drafts.wizards import (
     wizard_parts,
     wizard_values,
 )
+from console.privileged.messages import FENCING
 from console.web.draft_route_helpers import PLACE, DraftContext, reasons, submission_of
 from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions.fence_agent_detection import suggest_agents
+from manage.actions.new_secrets import extract_secrets
 from manage.agents.metadata import AgentMetadata, agent_types
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
@@ -139,18 +141,43 @@ class WizardPages:
             near = did_you_mean(agent, agent_types("stonith"))
             raise Failure(exit_codes.NO_SUCH, f"there is no fence agent '{agent}' on this machine{near}")
         known: AgentMetadata = metadata
+        given = await form_of(request) if request.method == "POST" else {}
+        is_stored = await self._store_passwords(request, given, lambda copy: place_fencing(copy, agent, known, given))
+
+        def place(copy: WorkingCopy, given: dict[str, str]) -> None:
+            place_fencing(copy, agent, known, given, uses_secrets=is_stored)
+
         return await self._filled(
             request,
-            await form_of(request) if request.method == "POST" else {},
+            given,
             f"Fencing with {agent}",
             "This wizard configures fencing for all nodes, so that a lost node's services can fail over "
             "safely. After you apply the draft, test the devices on the Fencing page.",
             lambda copy, given: fencing_parts(known, fenceable_nodes(copy.document), given),
-            lambda copy, given: place_fencing(copy, agent, known, given),
+            place,
             advice=lambda copy, snapshot: fencing_advice(
                 copy, agent, known, has_arbiter=bool(snapshot.evidence.arbiter)
             ),
         )
+
+    async def _store_passwords(
+        self, request: Request, given: dict[str, str], place: Callable[[WorkingCopy], None]
+    ) -> bool:
+        """Store the passwords of the devices that `place` adds as secrets. Return False if this session cannot."""
+        context = context_of(request)
+        if not given or context.account is None or self._room.drafts.duplicate(submission_of(given), context.user):
+            return False
+
+        def passwords(snapshot: Snapshot) -> dict[str, str]:
+            copy = WorkingCopy(self._copy(request, snapshot, given.get("draft", "")).cib, with_status=False)
+            try:
+                place(copy)
+            except (Failure, LanguageError):
+                return {}  # The form reports the error.
+            return {f"{secret.resource}/{secret.name}": value for secret, value in extract_secrets(copy).items()}
+
+        values = await self._room.run(request, passwords)
+        return bool(values) and await context.account.prepare_wizard(FENCING, values) is not None
 
     async def _filled(
         self,

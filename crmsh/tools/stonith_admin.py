@@ -153,7 +153,7 @@ def _answer(call: ToolCall) -> int:
     given = call.given
     _check_usage(call)
     if change := _registration(call):
-        for warning in fence_registration.commit_registration(open_backend(), change):
+        for warning in fence_registration.commit_registration(open_backend(), change, given.get("register")):
             if not given.has("quiet"):
                 call.warn(f"warning: {warning}")
         return exit_codes.OK

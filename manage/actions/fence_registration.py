@@ -15,9 +15,12 @@ from cib.values.scalars import leading_integer
 from ipc import exit_codes
 from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import edit
+from manage.actions.new_secrets import can_store_secrets, extract_secrets, store_secrets
+from manage.actions.secrets import Secret
 from manage.cib_backend import Backend
 from manage.configuration.agents_check import SHORT_TIMEOUT, check_agents
 from manage.configuration.precommit_checks import problems
+from manage.configuration.secrets_check import stored_parameters
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
 from stonith.device import is_same_node
@@ -30,18 +33,27 @@ _LEVEL_MARK = "cli-level"
 _DEVICE_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*")
 
 
-def commit_registration(backend: Backend, change: Callable[[WorkingCopy], None]) -> list[str]:
-    """Commit a change made with this module's functions, and return warnings about the result. Raises BackendError.
+def commit_registration(backend: Backend, change: Callable[[WorkingCopy], None], device: str = "") -> list[str]:
+    """Commit a change made with this module's functions, and return warnings about the result. Raises Failure.
 
-    An incomplete setup is accepted, because devices and levels are registered one at a time and in any order.
+    An incomplete setup is accepted, because devices and levels are registered one at a time and in any order. The
+    passwords of `device` are stored as secrets. A secret that is in use is replaced only after the commit.
     """
+    replaced: dict[Secret, str] = {}
 
     def checked(copy: WorkingCopy) -> list[str]:
+        in_use = stored_parameters(copy, device)
         change(copy)
         reports = problems(copy, since_base=True, agents=check_agents(copy, None))
+        if can_store_secrets(backend):
+            secrets = extract_secrets(copy, [device])
+            replaced.update({each: value for each, value in secrets.items() if each.name in in_use})
+            store_secrets(backend, {each: value for each, value in secrets.items() if each not in replaced})
         return [*copy.notices, *(report.sentence() for report in reports if report.code != SHORT_TIMEOUT)]
 
-    return edit(backend, checked)
+    warnings = edit(backend, checked)
+    store_secrets(backend, replaced)
+    return warnings
 
 
 def register_device(copy: WorkingCopy, name: str, agent: str, parameters: dict[str, str]) -> None:

@@ -14,6 +14,8 @@ from crmsh.levels.configuration.generated_configuration import generated_configu
 from crmsh.levels.framework.command_framework import Cancelled, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from ipc.size_limits import IMPORT_BYTES_MAX
+from manage.actions.new_secrets import can_store_secrets, extract_secrets, store_secrets
+from manage.actions.secrets import Secret
 from manage.change.review import Review
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option, UsageError, parse
@@ -60,7 +62,9 @@ def import_files(session: ShellSession, arguments: list[str]) -> None:
         session.print_notices()
         count = len(changed_objects(session.copy))
         refusal = "nothing was imported: fix the errors, or use 'crm -F'"
-        commit_generated(session, _ImportDialogue(session, prepared), force=session.force, refusal=refusal)
+        secrets = extract_secrets(session.copy) if can_store_secrets(session.backend) else {}
+        dialogue = _ImportDialogue(session, prepared, secrets)
+        commit_generated(session, dialogue, force=session.force, refusal=refusal, stores_secrets=bool(secrets))
         session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")
         if prepared.bans and not session.dry_run:
             _finish_start(session, prepared.plan, prepared.bans)
@@ -78,9 +82,10 @@ def _source(word: str) -> Source:
 class _ImportDialogue(ShellDialogue):
     """Prints the converted configuration, checks the nodes, and installs the files before the commit."""
 
-    def __init__(self, session: ShellSession, prepared: PreparedImport) -> None:
+    def __init__(self, session: ShellSession, prepared: PreparedImport, secrets: dict[Secret, str]) -> None:
         super().__init__(session, self._prepare_nodes)
         self._prepared = prepared
+        self._secrets = secrets
         self._is_printed = False
 
     def report(self, review: Review) -> None:
@@ -95,6 +100,7 @@ class _ImportDialogue(ShellDialogue):
         if not session.dry_run:
             if (can_prompt(session) or session.decline) and not session.confirm("Commit this?"):
                 raise Cancelled("nothing was imported")
+            store_secrets(session.backend, self._secrets)
             install_files(prepared, review.change.member_names())
         if prepared.proposal.files and not session.backend.live:
             session.warning(

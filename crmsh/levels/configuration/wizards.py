@@ -26,6 +26,7 @@ from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import REQUIRED, source
 from ipc.lazy_import import on_demand
+from manage.actions.new_secrets import can_store_secrets, store_secrets
 from manage.change.review import Review
 from manage.common.option_parser import named_values
 from manage.configuration.sections import RESOURCES, kind_of, object_id
@@ -36,7 +37,7 @@ from manage.wizards.arguments import FilledWizard, WizardError, fill, is_wanted,
 from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
 from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
-from manage.wizards.generated_secrets import can_store_secrets, store_secrets
+from manage.wizards.generated_secrets import generated_secrets
 
 if TYPE_CHECKING:
     from crmsh.levels.operation import cluster_health
@@ -160,7 +161,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
                     session.info(f"the nodes must be prepared first: {advice}")
                 if not session.confirm("Commit this configuration?"):
                     raise Cancelled("nothing was configured")
-            store_secrets(session.backend, filled)
+            store_secrets(session.backend, generated_secrets(filled))
 
         made = _made(session)
         resources = (each for each in changed_objects(session.copy) if each.tag in RESOURCES)
@@ -253,7 +254,7 @@ def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
             if review.errors:
                 raise CommandError(refusal)
             return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": text}]
-        dialogue = ShellDialogue(session, lambda review: store_secrets(session.backend, filled))
+        dialogue = ShellDialogue(session, lambda review: store_secrets(session.backend, generated_secrets(filled)))
         commit_generated(session, dialogue, force=session.force, refusal=refusal, stores_secrets=True)
         return [{**step, "output": "", "rc": True}]
     finally:

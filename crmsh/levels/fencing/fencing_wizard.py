@@ -26,6 +26,7 @@ from manage.actions.fence_device_setup import (
     questions,
     require_separate_bmcs,
 )
+from manage.actions.new_secrets import can_store_secrets, extract_secrets, store_secrets
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
 from manage.change.review import Review
 from manage.common.crm_syntax_errors import did_you_mean
@@ -182,13 +183,17 @@ def _check_results(session: ShellSession, answers: list[DeviceAnswer], nodes: li
 
 def _configure(session: ShellSession) -> None:
     """Show the new configuration, ask for confirmation and commit it."""
+    secrets = extract_secrets(session.copy) if can_store_secrets(session.backend) else {}
     session.out(text_of(session.copy, changed_objects(session.copy), session.style))
 
     def confirm(review: Review) -> None:
         if not session.dry_run and not session.confirm("Commit this configuration and enable fencing?", default=True):
             raise CommandError("nothing was configured")
+        store_secrets(session.backend, secrets)
 
     refusal = "nothing was configured: fix the errors, or use -F"
-    commit_generated(session, ShellDialogue(session, confirm), force=session.force, refusal=refusal)
+    commit_generated(
+        session, ShellDialogue(session, confirm), force=session.force, refusal=refusal, stores_secrets=bool(secrets)
+    )
     if not session.dry_run:
         session.info("fencing is enabled; run 'crm cluster fence-test' to test the devices from every node")

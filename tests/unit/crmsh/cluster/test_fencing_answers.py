@@ -9,6 +9,7 @@ from crmd.messages import Failed, Fence, QueryDevices
 from crmd.recorded.fencer_adapter import devices_of
 from crmsh.tools import stonith_admin
 from heartbeat.file_changes import NodeSnapshot, ReloadResult, WatchdogNow
+from manage.actions import fence_registration, secret_parameters
 from manage.actions.edit_configuration import edit
 from manage.actions.fence_device_checks import last_test
 from manage.actions.fence_registration import register_level
@@ -191,16 +192,22 @@ def test_a_registered_device_fences_until_it_is_deregistered(admin):
     assert admin(cluster, "--deregister spare --quiet") == (0, "")
 
 
-def test_registering_again_replaces_the_parameters_but_keeps_a_device_disabled(admin, monkeypatch):
+def test_registering_again_replaces_the_parameters_but_keeps_a_device_disabled(admin, monkeypatch, tmp_path):
+    monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path))
+    monkeypatch.setattr(secret_parameters, "other_nodes", lambda backend: [])
+    monkeypatch.setattr(fence_registration, "can_store_secrets", lambda backend: True)
     cluster = cluster_with(ENABLED)
     admin(cluster, f"{REGISTER} -o old=1")
     assert not crm(cluster, "resource stop spare").failed
     monkeypatch.setenv("OCF_RESKEY_password", "a b='<c>")
     code, text = admin(cluster, f"{REGISTER} -e password")
     (device,) = fencing_devices(cluster.controller("n2").document)
-    assert (code, device.parameters) == (0, {"outlet": "fence", "password": "a b='<c>"})
+    assert (code, device.parameters) == (0, {"outlet": "fence", "password": "lrm://"})
+    assert (tmp_path / "secrets/spare/password").read_text() == "a b='<c>"
     assert device.meta["target-role"] == "Stopped"
     assert "<c>" not in text
+    assert admin(cluster, f"{REGISTER} -o password=next")[0] == 0
+    assert (tmp_path / "secrets/spare/password").read_text() == "next"
 
 
 @pytest.mark.parametrize("target", ["N3", "@^n[3]$", "rack=4"])
