@@ -17,8 +17,10 @@ import msgspec
 from cib.access.acls import EXEMPT
 from console.privileged.sessions import KEY_BYTES, VALID_S, LoginSession, read, renewed, sign
 from crmd.remote_access.credential_files import SESSIONS, USERS, UnusableFile, file_stamp, read_private, users_of
+from crmd.remote_access.replicated_accounts import ReplicatedAccounts
 from crmd.remote_access.users import Password, RemoteUsers, without_token
 from ipc.files.atomic_write import replace_file
+from ipc.files.node_directories import NodeDirectories
 
 WORD_S = 60
 """The lifetime of a one-time code from `crm console open`."""
@@ -128,11 +130,10 @@ class SessionManager:
         digest = self._token(name)
         return self.users.tokens[digest].user if digest else None
 
-    def revoke(self, name: str) -> None:
-        """Remove an API token from the user file. Raises OSError."""
-        path, errors = self._directory / USERS, "surrogateescape"  # Preserve invalid UTF-8 in other lines.
-        text = without_token(path.read_text(encoding="utf-8", errors=errors), self._token(name))
-        replace_file(path, text.encode(errors=errors), 0o600)
+    def revoke(self, name: str, directories: NodeDirectories) -> None:
+        """Remove an API token from the user file, and record that for the other members. Raises OSError."""
+        digest = self._token(name)
+        ReplicatedAccounts(directories, self._directory).change(lambda text: without_token(text, digest))
 
     def _token(self, name: str) -> str:
         found = [digest for digest in self.users.tokens if digest.startswith(name)]

@@ -37,6 +37,7 @@ from console.privileged.root_only_file_access import NoSuchFile, RootFiles, in_m
 from console.privileged.sessions import LoginSession
 from crmd.client import Client
 from crmd.client_errors import ClientError
+from crmd.remote_access.replicated_accounts import ReplicatedAccounts
 from ipc.access.user_groups import groups_of
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
@@ -46,7 +47,9 @@ from manage.common.crm_syntax_errors import LanguageError
 
 if TYPE_CHECKING:
     from console.privileged import wizard_preparation
+    from manage.actions import secrets
 else:
+    secrets = on_demand("manage.actions.secrets")
     wizard_preparation = on_demand("console.privileged.wizard_preparation")
 
 Question = Check | Switch | LogOut | Connect | Read | AskRegister | End | PrepareWizard
@@ -58,6 +61,8 @@ _HIDDEN = "logs and archived configurations require read access to the whole CIB
 _LOOKS_ONLY = "this session is read-only"
 _NOT_OWNER = "revoking another user's session or token requires write access to the ACLs"
 _NOT_ADMINISTRATOR = "checking the nodes and storing secrets require write access to the ACLs"
+_EXCHANGE_S = 2.0
+"""How long a revocation waits for its replication, which then continues in the controller."""
 _NO_CIB = "cannot check your permissions: this node has no readable CIB"
 
 
@@ -73,6 +78,7 @@ class SessionRequestHandler:
         certificate: Callable[[], Certificate | None],
     ) -> None:
         self._people, self._connections, self._note, self._certificate = people, connections, note, certificate
+        self._directories = directories
         self._library, self._rights, self._presence = RootFiles(directories), ReadRights(directories), SessionTracker()
 
     def logged_in(self, number: int, session: LoginSession, token: str, address: str = "") -> LoggedIn:
@@ -167,6 +173,8 @@ class SessionRequestHandler:
             return Refused(asked.id, _LOOKS_ONLY, "rights")
         of_session = asked.kind == "session"
         owner = self._presence.user_of(asked.name) if of_session else self._people.owner_of_token(asked.name)
+        if owner is None and not of_session and asked.name and self._is_revoked(asked.name):
+            return Ended(asked.id)  # The cluster has replicated the revocation faster than the other console.
         if owner != session.user and not await self._manages(session.user):
             return Refused(asked.id, _NOT_OWNER, "rights")
         if of_session:  # Revoke unknown sessions too, because they may reach this node later.
@@ -175,12 +183,19 @@ class SessionRequestHandler:
         if owner is None:
             return Refused(asked.id, f"there is no token '{asked.name}' on this node", "missing")
         try:
-            self._people.revoke(asked.name)
+            self._people.revoke(asked.name, self._directories)
         except OSError as error:
             return Refused(asked.id, f"cannot write {error.filename}: {error.strerror}", "cluster")
         text = f"{session.user} revoked a token of {owner}"
         self._note(Note("notice", "console.revoked", text, {"token": asked.name}))
+        await asyncio.to_thread(secrets.exchange_with_members, self._directories, _EXCHANGE_S)
         return Ended(asked.id)
+
+    def _is_revoked(self, token: str) -> bool:
+        try:
+            return ReplicatedAccounts(self._directories).is_revoked(token)
+        except OSError:
+            return False
 
     def _end_session(self, name: str, owner: str, now: int, by: str = "") -> None:
         self._people.revoke_session(name, now)

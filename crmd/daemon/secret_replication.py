@@ -20,6 +20,7 @@ from crmd.daemon.worker_thread import WorkerThread
 from crmd.events import ClientAsked, Event, ExecutorGone, FromHeartbeat, HeartbeatGone
 from crmd.messages import CleanupResource, ClientReply, ClientRequest, ClusterState, Output
 from crmd.recorded.missing_secrets import SecretFailure, failed_probes, secret_failures
+from crmd.remote_access.replicated_accounts import ACCOUNTS, ReplicatedAccounts
 from crmd.secret_sync import messages
 from crmd.secret_sync.messages import SecretsOutcome, TransferError
 from crmd.secret_sync.records import Records, SecretKey, SecretRecord, describe_difference, newest, updates_for
@@ -53,6 +54,7 @@ class SecretReplication:
         self._post = post
         self._note = note
         self._store = LocalSecrets(directories)
+        self._accounts = ReplicatedAccounts(directories)
         self._thread = WorkerThread("secrets")
         self._transport = SecretTransport(directories, self._ask)
         self.hold = SecretHold(send, self._needed)
@@ -240,7 +242,16 @@ class SecretReplication:
                 names = ", ".join("/".join(record.key) for record in stored)
                 text = f"received new or deleted secrets from {source}: {names}"
                 self._note(Note("notice", "secrets.received", text, {"count": len(stored)}))
-        return await self._on_disk(self._store.load)
+        own = await self._on_disk(self._store.load)
+        if any(resource == ACCOUNTS for resource, _ in own):
+            try:
+                await self._on_disk(self._accounts.install)
+            except TransferError as error:  # Resource secrets must still be exchanged.
+                self._retry_later()
+                self._warn(
+                    "secrets.not_replicated", f"cannot update the remote users: {error}", node=self._now()[0].node
+                )
+        return own
 
     def _conclude(self, failed: dict[str, str], conflicts: list[SecretKey]) -> None:
         """Log the problems of an exchange, and schedule a retry. A first failure is normal while members join."""

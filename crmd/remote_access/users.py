@@ -19,7 +19,7 @@ COST = (2**14, 8, 5)
 MEMORY_MAX = 64 * 1024 * 1024
 """The maximum memory for one password check. Entries that need more are rejected."""
 SALT_BYTES = 16
-_HEAD = "# Users for remote administration, managed by 'crm cluster remote'. Keep this file identical on all nodes.\n"
+_HEAD = "# Users for remote administration, managed by 'crm cluster remote'.\n"
 _NAME = re.compile(r"[^\s:,#/\\]{1,64}")
 """Matches the user names that ACLs and the encoded form of a user with groups can represent."""
 
@@ -120,7 +120,7 @@ def read_users(text: str) -> RemoteUsers:
     """Parse the contents of the users file."""
     users = RemoteUsers({}, {})
     wrong: list[int] = []
-    for number, (_, words) in enumerate(_lines(text), 1):
+    for number, (_, words) in enumerate(split_lines(text), 1):
         match words:
             case []:
                 pass
@@ -163,7 +163,9 @@ def with_token(text: str, digest: str, token: StoredToken) -> str:
 
 def without_token(text: str, digest: str) -> str:
     """Return the file's content without a token."""
-    return "".join(line for line, words in _lines(text) if [word.lower() for word in words[1:3]] != ["token", digest])
+    return "".join(
+        line for line, words in split_lines(text) if [word.lower() for word in words[1:3]] != ["token", digest]
+    )
 
 
 def without_user(text: str, user: str) -> str:
@@ -175,10 +177,12 @@ def without_user(text: str, user: str) -> str:
 
 
 def _without(text: str, user: str, *kinds: str) -> str:
-    return "".join(line for line, words in _lines(text or _HEAD) if words[:2] not in [[user, kind] for kind in kinds])
+    return "".join(
+        line for line, words in split_lines(text or _HEAD) if words[:2] not in [[user, kind] for kind in kinds]
+    )
 
 
-def _lines(text: str) -> list[tuple[str, list[str]]]:
+def split_lines(text: str) -> list[tuple[str, list[str]]]:
     """Split the users file into lines, each paired with its words.
 
     Parsing and editing both use this function, so that revoking access finds every line that grants it.

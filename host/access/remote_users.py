@@ -1,4 +1,4 @@
-"""Manages the remote administration port, and this node's users with their passwords, certificates and API tokens."""
+"""Manages the remote administration port, and the users with their passwords, certificates and API tokens."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 import secrets
 import shlex
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -15,6 +15,7 @@ import msgspec
 from cib.access.acls import EXEMPT, Subject
 from cib.requests import Request
 from crmd.remote_access.credential_files import CA, CA_KEY, OWN_CA, SERVER, SESSIONS, USERS
+from crmd.remote_access.replicated_accounts import ReplicatedAccounts
 from crmd.remote_access.users import (
     SALT_BYTES,
     RemoteUsers,
@@ -27,6 +28,7 @@ from crmd.remote_access.users import (
     without_token,
     without_user,
 )
+from ipc import exit_codes
 from ipc.access.user_groups import groups_of
 from ipc.files.atomic_write import read_whole
 from ipc.files.node_directories import NodeDirectories
@@ -35,13 +37,14 @@ from ipc.size_limits import SMALL_FILE_BYTES_MAX
 from manage.actions.acl_roles import describe_access
 from manage.actions.procedure import ProcedureContext, ProcedureError
 from manage.actions.run_on_nodes import put_file
+from manage.actions.secrets import Delivery, exchange_with_members, other_nodes
 from manage.certificates import InvalidCertificate, fingerprint, issue, make_ca
 from manage.cib_backend import BackendError
 from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.common.error_conversion import file_errors_as_failure
 
 COPY_TIMEOUT_S = 60.0
-_COPY = "run 'crm cluster remote copy' to update the other nodes"
 TOKEN_PREFIX = "pk_"
 """Makes a token recognisable to people and to secret scanners."""
 TOKEN_ID_LENGTH = 8
@@ -74,8 +77,10 @@ def open_port(context: ProcedureContext, port: int) -> None:
         _write(directory / USERS, b"")
     set_port(context, port)
     context.info(f"remote clients can now connect to port {port}; they need a copy of {directory / CA}")
-    if made:
-        context.info(f"the certificates in {directory} are on this node only; {_COPY}")
+    if made and context.backend.live:
+        with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write"):
+            ReplicatedAccounts(NodeDirectories.from_environment()).offer_certificates()
+        _replicate(context)
 
 
 def set_port(context: ProcedureContext, port: int) -> None:
@@ -86,7 +91,7 @@ def set_port(context: ProcedureContext, port: int) -> None:
 
 def set_password(context: ProcedureContext, user: str, secret: str) -> None:
     """Create a user or change the user's password."""
-    _save_users(context, with_password(with_account(users_text(), user), user, secret, os.urandom(SALT_BYTES)))
+    _change_users(context, lambda text: with_password(with_account(text, user), user, secret, os.urandom(SALT_BYTES)))
     report_access(context, user)
 
 
@@ -104,7 +109,7 @@ def issue_certificate(context: ProcedureContext, user: str, target: Path) -> Non
         )
         raise ProcedureError(text) from None
     _write(target, pem)
-    _save_users(context, with_certificate(with_account(users_text(), user), user, fingerprint(pem)))
+    _change_users(context, lambda text: with_certificate(with_account(text, user), user, fingerprint(pem)))
     context.info(f"{target} contains the private key: give it only to {user}, who must set CIB_cert_file to its path")
     report_access(context, user)
 
@@ -115,39 +120,43 @@ def trust_certificate(context: ProcedureContext, user: str, path: Path) -> None:
         known = fingerprint(_read(path))
     except InvalidCertificate as error:
         raise ProcedureError(f"{path} is not a certificate: {error}") from None
-    _save_users(context, with_certificate(with_account(users_text(), user), user, known))
+    _change_users(context, lambda text: with_certificate(with_account(text, user), user, known))
     report_access(context, user)
 
 
 def delete_users(context: ProcedureContext, names: Sequence[str]) -> None:
     """Delete all the named users, or none if a name is unknown."""
-    text = users_text()
-    known = read_users(text).names()
-    for name in names:
-        if name not in known:
-            raise ProcedureError(f"there is no remote user '{name}'{did_you_mean(name, known)}")
-        text = without_user(text, name)
-    _save_users(context, text)
+
+    def delete(text: str) -> str:
+        known = read_users(text).names()
+        for name in names:
+            if name not in known:
+                raise ProcedureError(f"there is no remote user '{name}'{did_you_mean(name, known)}")
+            text = without_user(text, name)
+        return text
+
+    _change_users(context, delete)
 
 
 def create_token(context: ProcedureContext, user: str, days: int, *, read_only: bool) -> NewToken:
     """Create an API token for an existing user. Only its digest is stored."""
-    text = users_text()
-    users = read_users(text)
-    if user not in users.names():
-        text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
-        raise ProcedureError(text, (f"to create the user, run 'crm cluster remote password {shlex.quote(user)}'",))
     secret, now = TOKEN_PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, read_only)
     digest = hashlib.sha256(secret.encode()).hexdigest()
-    _save_users(context, with_token(text, digest, made))
+
+    def add(text: str) -> str:
+        if user not in (known := read_users(text).names()):
+            advice = f"to create the user, run 'crm cluster remote password {shlex.quote(user)}'"
+            raise ProcedureError(f"there is no remote user '{user}'{did_you_mean(user, known)}", (advice,))
+        return with_token(text, digest, made)
+
+    _change_users(context, add)
     return NewToken(digest[:TOKEN_ID_LENGTH], secret, made.ends)
 
 
 def revoke_token(context: ProcedureContext, name: str) -> None:
     """Delete the API token whose ID begins with `name`."""
-    text = users_text()
-    _save_users(context, without_token(text, _find_token(read_users(text), name)))
+    _change_users(context, lambda text: without_token(text, _find_token(read_users(text), name)))
 
 
 def _find_token(users: RemoteUsers, name: str) -> str:
@@ -169,7 +178,9 @@ def copy_to(others: Sequence[str]) -> dict[str, str]:
     Otherwise, as with classic authkeys, SSH is used.
     """
     directory = _directory()
-    if not (directory / CA).exists():
+    if not others:
+        return {}
+    if not any((directory / name).exists() for name in (CA, USERS)):
         raise ProcedureError(f"there is nothing to copy in {directory}: run 'crm cluster remote enable' first")
     refused: dict[str, str] = {}
     # Copy the users file last, because it takes effect immediately.
@@ -201,10 +212,31 @@ def report_access(context: ProcedureContext, user: str) -> None:
     context.info(access if user in EXEMPT else f"{access}; to change this, run '{command}'")
 
 
-def _save_users(context: ProcedureContext, text: str) -> None:
-    """Overwrite this node's file of remote administration users with `text`."""
-    _write(_directory() / USERS, text.encode())
-    context.info(f"the change applies only to this node; {_COPY}")
+def _change_users(context: ProcedureContext, edit: Callable[[str], str]) -> None:
+    """Edit the users file on all nodes. `edit` gets the newest contents. A CIB file may describe another cluster."""
+    if not context.backend.live:
+        _write(_directory() / USERS, edit(users_text()).encode())
+        context.info(f"the change applies only to this node, because {context.backend.name} is not the live CIB")
+        return
+    directories = NodeDirectories.from_environment()
+    users_text()  # Reject an unprivileged user before other nodes are contacted.
+    exchange_with_members(directories, COPY_TIMEOUT_S)
+    with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot write"):
+        ReplicatedAccounts(directories).change(edit)
+    _replicate(context)
+
+
+def _replicate(context: ProcedureContext) -> None:
+    """Send the recorded changes to the members. Raise ProcedureError if an online node does not get them."""
+    outcome = exchange_with_members(NodeDirectories.from_environment(), COPY_TIMEOUT_S)
+    if outcome is None:
+        context.info("the other nodes receive the change when the cluster runs on this node")
+        return
+    # Replication needs a cluster key, which authkeys with `crc` lacks.
+    if errors := [f"{node}: {error}" for node, error in copy_to(list(outcome.failed)).items() if error]:
+        raise ProcedureError("the change was made on this node, but has not reached all nodes", tuple(errors))
+    if offline := [node for node in other_nodes(context.backend) if node not in (*outcome.reached, *outcome.failed)]:
+        context.info(Delivery([], offline).offline_notice)
 
 
 def _directory() -> Path:

@@ -118,6 +118,14 @@ def synchronise_all(nodes: Sequence[str]) -> Delivery:
         return _synchronise(nodes, keys, with_offline=True)
 
 
+def exchange_with_members(directories: NodeDirectories, timeout_s: float) -> SecretsOutcome | None:
+    """Have the local controller replicate all secrets now. Return None if it is stopped or cannot replicate."""
+    with suppress(ClientError), Client.connect(directories, timeout_s) as client:
+        reply = decode(client.inspect_node(client.state().node, TOPIC, encode(SyncSecrets())).out)
+        return reply if isinstance(reply, SecretsOutcome) else None
+    return None
+
+
 def _synchronise(nodes: Sequence[str], keys: set[SecretKey], *, with_offline: bool = False) -> Delivery:
     """Have the controller replicate all secrets, and exchange `keys` directly with the nodes where that fails.
 

@@ -243,7 +243,7 @@ async def house(
     people, connections = SessionManager(directory), Connections(door or directory / "crmd.socket")
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     notes: list[Note] = []
-    places = NodeDirectories(directory, directory, directory, directory)
+    places = NodeDirectories(directory, directory / "state", directory, directory)
     answering = asyncio.create_task(RequestHandler(people, connections, places, notes.append).answer(ours))
     privileged, engine = PrivilegedClient(theirs), PageThread()
     subjects = Subscriptions("n1", privileged, engine, Peers(privileged, port) if port else Nobody(privileged, 0))

@@ -29,7 +29,7 @@ def test_a_token_is_shown_once_and_kept_as_a_digest(cib: Path) -> None:
     assert secret.startswith("pk_")
     assert len(secret) > 40
     assert "shown only once" in made.err
-    assert "'crm cluster remote copy'" in made.err
+    assert "applies only to this node" in made.err
     assert secret not in (cib.parent / "remote" / USERS).read_text()
     digest = sha256(secret.encode()).hexdigest()
     known = users_of(cib.parent / "remote").tokens[digest]

@@ -35,7 +35,6 @@ def test_one_command_creates_server_and_client_credentials_and_opens_the_port(ci
     assert 'epoch="6"' in ran.cib, "only a new epoch is kept on disk"
     directory = cib.parent / "remote"
     assert str(directory / CA) in ran.err
-    assert "on this node only; run 'crm cluster remote copy' to update" in ran.err
     assert {path.name: stat.S_IMODE(path.stat().st_mode) for path in directory.iterdir()} == {
         "ca.pem": 0o644, "ca.key": 0o600, "server.pem": 0o600, "users": 0o600,
     }  # fmt: skip
