@@ -9,6 +9,7 @@ from cib.document import Document
 from cib.tree.xml import Element, children, descendants, parent_of, without_status
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
+from ipc.access.secret_masking import shown
 from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import (
@@ -124,7 +125,9 @@ def set_value(call: ToolCall, backend: Backend) -> int:
         _check(call, backend, copy)
         for done in written:
             inside = f" set={done.set_id}" if done.made else ""
-            call.inform(f"Set '{done.resource}' option: id={done.pair_id}{inside} name={name} value={value}\n")
+            call.inform(
+                f"Set '{done.resource}' option: id={done.pair_id}{inside} name={name} value={shown(name, value)}\n"
+            )
 
     edit(backend, change, call.given.has("force"))
     if call.as_xml and written:

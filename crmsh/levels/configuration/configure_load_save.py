@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import sys
 from urllib.request import urlopen
 
+from cib.access.masking import find_secrets
 from cib.tree.xml import clone
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import is_attended
 from crmsh.levels.framework.json_documents import Text
 from crmsh.shell.editor_temp_files import save_masked, text_to_edit
 from crmsh.shell.external_programs import edit_file
+from ipc import exit_codes
 from ipc.files.limited_reading import read_limited
 from ipc.system.programs import run_program
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import LanguageError
+from manage.common.error_conversion import file_errors_as_failure
 from manage.common.text_files import is_xml, piped, text_of
 from manage.configuration.changed_objects import touched_names
 from manage.configuration.declared_file import DeclaredFile
@@ -114,6 +118,9 @@ def save(session: ShellSession, arguments: list[str]) -> None:
     if name == "-":
         session.report(Text(text), text)
         return
+    if os.path.isfile(name) and any(map(find_secrets, chosen)):
+        with file_errors_as_failure(exit_codes.CANNOT_CREATE, "cannot restrict the permissions of", name):
+            os.chmod(name, os.stat(name).st_mode & 0o700)  # A replaced file keeps its permissions.
     write_atomically(name, text.encode(), 0o600)
 
 

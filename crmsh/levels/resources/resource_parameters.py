@@ -10,6 +10,7 @@ from crmsh.levels.framework.command_progress import name_interruptions
 from crmsh.levels.framework.json_documents import Value
 from crmsh.levels.framework.stray_arguments import reject_stray
 from ipc import exit_codes
+from ipc.access.secret_masking import shown
 from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import read_copy
 from manage.actions.postgresql_settings import merged_settings
@@ -81,9 +82,10 @@ def _validate_value(session: ShellSession, copy: WorkingCopy, written: Written) 
 
 
 def set_sentence(written: Written) -> str:
-    """Return the confirmation that Pacemaker's crm_resource prints after setting a value."""
+    """Return the confirmation that Pacemaker's crm_resource prints after setting a value, without secrets."""
     inside = f" set={written.set_id}" if written.made else ""
-    return f"Set '{written.resource}' option: id={written.pair_id}{inside} name={written.name} value={written.value}"
+    value = shown(written.name, written.value)
+    return f"Set '{written.resource}' option: id={written.pair_id}{inside} name={written.name} value={value}"
 
 
 param = _value_command("instance_attributes")

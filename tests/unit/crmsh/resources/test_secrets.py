@@ -166,3 +166,20 @@ def test_a_rename_is_refused_if_the_secrets_cannot_follow(cib: Path, tmp_path: P
     assert "'app' was not renamed, because the secrets of 'app' (fake) cannot be copied" in ran.err
     forced = on_cluster(cib, "configure rename app shop", force=True)
     assert ('id="shop"' in forced.cib, "crm resource secret shop set NAME" in forced.err) == (True, True)
+
+
+def test_setting_a_password_does_not_print_it(cib: Path) -> None:
+    ran = run(cib, "resource param db set passwd geheim")
+    assert "name=passwd value=******" in ran.out
+    assert 'value="geheim"' in ran.cib
+
+
+def test_saving_passwords_over_a_public_file_makes_it_private(cib: Path, tmp_path: Path) -> None:
+    saved = tmp_path / "saved.crm"
+    saved.touch()
+    saved.chmod(0o644)
+    run(cib, f"configure save vip {saved}")
+    assert saved.stat().st_mode & 0o777 == 0o644
+    run(cib, "resource param db set passwd geheim", f"configure save {saved}")
+    assert "geheim" in saved.read_text()
+    assert saved.stat().st_mode & 0o777 == 0o600
