@@ -10,7 +10,7 @@ from tests.lab import power_devices
 from tests.lab.debian_site import Site, machines
 from tests.lab.health.test_health_diagnosis_on_debian import tells
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
-from tests.manual import Block, block, inline
+from tests.manual import Block, block
 
 WATCHED = ("docs/user/fencing.md", "crmsh/levels/fencing/", "manage/actions/fence_")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -70,8 +70,7 @@ def test_non_interactive_fence_setup(site: Site) -> None:
     site.wait_online(*NODES)
 
     site.do("crm -w resource stop service fencing; crm -F configure delete fencing")
-    site.do(by_boards)
-    site.do(here(inline("fencing.md", "crm resource secret fence-n1 stash")))
+    site.do(f"{by_boards.text.strip()} password=secret")
     site.do(f"crm resource start service; {ask_all}")
     assert '"secret"' not in site.do("cibadmin -Q --xpath \"//primitive[@id='fence-node1']\"")
     assert site.everywhere("cat /var/lib/pacekeeper/secrets/fence-node1/password", NODES) == ["secret", "secret"]
