@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.configuration import cluster_options
+from host.restarting.risks import ClusterFacts, stop_risk
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
@@ -25,6 +27,8 @@ class Patching(Struct, frozen=True):
     """
     resources: tuple[str, ...]
     """The resources running on the node."""
+    quorum_risk: str
+    """Why the node must not be stopped or rebooted now, or an empty string."""
 
 
 def patching(snapshot: Snapshot, name: str) -> Patching:
@@ -34,4 +38,8 @@ def patching(snapshot: Snapshot, name: str) -> Patching:
     if view is None:
         near = did_you_mean(name, [each.name for each in nodes])
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
-    return Patching(view.name, view.state, patching_step(view), remaining_resources(view))
+    voters, members = tuple(each.name for each in nodes), tuple(each.name for each in nodes if each.online)
+    is_quorate = snapshot.brief_status.summary.coordinator.quorate
+    needs_quorum = bool(is_quorate) and cluster_options(snapshot.reading.document).no_quorum_policy != "ignore"
+    facts = ClusterFacts(members, voters, needs_quorum, snapshot.evidence.quorum_rules(voters), wait_for_all=False)
+    return Patching(view.name, view.state, patching_step(view), remaining_resources(view), stop_risk(facts, [name]))

@@ -150,7 +150,7 @@ LEVEL = Level(
         Command("start", cluster_services.start, "start [--all|NODE…]",
                 "start the cluster services on this node or on other nodes", arguments=("node",), repeat=True,
                 example="start --all"),
-        Command("stop", cluster_services.stop, "stop [--all|NODE…]",
+        Command("stop", cluster_services.stop, "stop [-F] [--all|NODE…]",
                 "move resources away and stop the cluster services", arguments=("node",), repeat=True,
                 example="stop n2"),
         Command("restart", cluster_services.restart, "restart [-F] [--all|NODE…]", "restart the cluster services",

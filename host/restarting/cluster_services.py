@@ -84,8 +84,10 @@ class ClusterServices(Struct, frozen=True):
     """The path of the running program."""
 
     def start_or_stop(self, action: str, nodes: list[str]) -> None:
-        """Perform the action `start` or `stop`."""
+        """Perform the action `start` or `stop`. Unless it is forced, a stop must leave the other nodes their quorum."""
         if action == "stop":
+            if not (self.context.force or machine_setup.runs_on_remote_node()):
+                preflight.check_quorum_after_stop(nodes)
             _require_ssh_to_members(self.context, nodes)
         if local_corosync.is_engine():
             self._with_corosync(action, nodes)

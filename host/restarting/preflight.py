@@ -8,7 +8,7 @@ from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError
 from host.corosync import local_corosync
 from host.restarting.cluster_facts import corosync_start_errors, gather
-from host.restarting.risks import restart_risks
+from host.restarting.risks import restart_risks, stop_risk
 from ipc.system.node_name import local_node_name
 from manage.actions.procedure import (
     ProcedureContext,
@@ -39,6 +39,27 @@ def check(context: ProcedureContext, nodes: Sequence[str]) -> bool:
         text = f"restarting {', '.join(names)} is not safe, so nothing was stopped (-F restarts anyway)"
         raise ProcedureError(text, tuple(f"  {risk}" for risk in dict.fromkeys(risks)))
     return True
+
+
+def check_quorum_after_stop(nodes: Sequence[str]) -> None:
+    """Raise ProcedureError if stopping `nodes` (default: this node) would take quorum from nodes that manage services.
+
+    Stopping all members is a shutdown of the cluster, and is allowed. So is any stop if the controller does not answer.
+    """
+    names = sorted({local_node_name() if is_local_node(name) else name for name in nodes or ["localhost"]})
+    try:
+        with Client.connect() as client:  # A backend would keep its own connection, which the stop breaks.
+            if set(client.state().members) <= set(names) or not (risk := stop_risk(gather(client), names)):
+                return
+            status = read_status(LiveBackend(client=client).parsed())
+    except (ClientError, BackendError):
+        return
+    primitives = (each for top in status.resources for each in top.primitives())
+    if any(each.managed and each.running_on() and not each.agent.startswith("stonith:") for each in primitives):
+        raise ProcedureError(
+            f"stopping {', '.join(names)} is not safe, so nothing was stopped (-F stops anyway)",
+            (f"  {risk}", "  To shut down the whole cluster, run 'crm cluster stop --all'."),
+        )
 
 
 def check_corosync_stop(nodes: Sequence[str]) -> None:

@@ -1,4 +1,4 @@
-"""Decide whether a restart of members would cost membership, quorum or fencing (pure)."""
+"""Decide whether a stop or restart of members would cost membership, quorum or fencing (pure)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _RING_IDENTITY = ("totem.crypto_", "totem.secauth", "totem.cluster_name", "totem
 
 
 class ClusterFacts(Struct, frozen=True):
-    """The state of the cluster before a restart."""
+    """The state of the cluster before a stop or restart."""
 
     members: tuple[str, ...]
     voters: tuple[str, ...]
@@ -45,7 +45,7 @@ def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync:
     Set `with_corosync` if Corosync is restarted too, in which case all the nodes stop before any of them starts.
     """
     rings = rings_in(facts.trials)
-    voting = {*facts.members, *(name for ring in rings.values() for name in ring.ring)}
+    voting = _voting(facts)
     risks: list[str] = []
     if facts.needs_quorum and (with_corosync or not facts.on_corosync):
         risks += _quorum_risks(facts, voting, set(nodes))
@@ -60,16 +60,29 @@ def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync:
     return risks
 
 
+def stop_risk(facts: ClusterFacts, nodes: Collection[str]) -> str:
+    """Return why the other members would lose quorum if `nodes` stopped, with advice, or an empty string."""
+    voters, voting = facts.voters, _voting(facts)
+    staying = [name for name in voters if name in voting and name not in nodes]
+    if not (facts.needs_quorum and staying) or voting.isdisjoint(nodes):
+        return ""
+    if facts.votes.has_quorum(staying, voting, voters):
+        return ""
+    offline = ", ".join(name for name in voters if name not in voting)
+    advice = f"start {offline} first" if offline else "stop fewer nodes at a time, or add a quorum device"
+    return f"{', '.join(staying)} would lose quorum: {advice}"
+
+
+def _voting(facts: ClusterFacts) -> set[str]:
+    return {*facts.members, *(name for ring in rings_in(facts.trials).values() for name in ring.ring)}
+
+
 def _quorum_risks(facts: ClusterFacts, voting: set[str], nodes: set[str]) -> Iterator[str]:
     voters = facts.voters
-    staying = [name for name in voters if name in voting - nodes]
     absent = ", ".join(name for name in voters if name not in voting | nodes)
-    if staying:
-        if voting & nodes and not facts.votes.has_quorum(staying, voting, voters):
-            offline = ", ".join(name for name in voters if name not in voting)
-            advice = f"start {offline} first" if offline else "restart fewer nodes at a time, or add a quorum device"
-            yield f"{', '.join(staying)} would lose quorum during the restart: {advice}"
-    elif absent:
+    if risk := stop_risk(facts, nodes):
+        yield risk
+    elif absent and (voting - nodes).isdisjoint(voters):
         returning = [name for name in voters if name in nodes]
         fresh = replace(facts.votes, shrinks=False, tie_breakers=())  # these rules keep quorum, but never grant it
         if facts.wait_for_all or not fresh.has_quorum(returning, voters, voters):

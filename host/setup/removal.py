@@ -362,9 +362,9 @@ def _stop(context: ProcedureContext, name: str, ha_cf: str, *, is_off: bool) -> 
     Raise ProcedureError if they may still be running.
     """
     on_corosync = local_corosync.is_engine()
-    stopped = run_on(
-        [name], ["crm", "cluster", "stop"] if on_corosync else ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True
-    )[0]
+    force = ["-F"] if context.force else []
+    command = ["crm", *force, "cluster", "stop"] if on_corosync else ["heartbeat", "stop"]
+    stopped = run_on([name], command, STOP_S_MAX, by_ssh=True)[0]
     if stopped.code:
         _accept_unstopped(context, stopped, ha_cf, is_off=is_off)
         return

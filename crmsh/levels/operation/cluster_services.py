@@ -25,8 +25,9 @@ def start(session: ShellSession, arguments: list[str]) -> None:
     _services(session).start_or_stop("start", selected_nodes(session, arguments))
 
 
+@with_confirmation_flags
 def stop(session: ShellSession, arguments: list[str]) -> None:
-    """Stop the cluster software."""
+    """Stop the cluster software if that is safe."""
     _services(session).start_or_stop("stop", selected_nodes(session, arguments))
 
 

@@ -80,6 +80,24 @@ def test_patching_goes_through_standby_and_back(tmp_path: Path) -> None:
     at_night(tmp_path, WELL, play)
 
 
+def test_patching_is_not_approved_for_the_node_that_holds_the_quorum(tmp_path: Path) -> None:
+    away = '<node_state id="3" uname="n3" in_ccm="false" crmd="offline" join="down" expected="down"/>'
+    document = WELL.replace("</nodes>", '<node id="3" uname="n3"/></nodes>').replace("</status>", f"{away}</status>")
+    refusal = "Do not patch n1 now. If n1 stops or reboots, n2 would lose quorum: start n3 first."
+
+    async def play(here: House, person: Person) -> None:
+        told = await person.opens("/patching/n1")
+        assert refusal in told
+        assert "Put in standby" not in told
+        await person.opens("/act?action=node.standby&name=n1")
+        await person.agrees("Put n1 in standby")
+        told = await person.opens("/patching/n1")
+        assert refusal in told
+        assert "You can patch it now" not in told
+
+    at_night(tmp_path, document, play)
+
+
 def test_patching_lists_resources_that_cannot_move(tmp_path: Path) -> None:
     held = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"><meta_attributes id="w"><nvpair id="w1" '
     document = WELL.replace(

@@ -3,6 +3,8 @@
 from pathlib import Path
 from types import SimpleNamespace
 
+import pytest
+
 from host.corosync import service_control
 from host.restarting.cluster_services import ClusterServices
 from host.restarting.node_restart import restart_and_wait
@@ -51,3 +53,38 @@ def test_corosync_stop_does_not_open_the_connection_of_the_session(make_nodes, m
         "stop", []
     )
     assert steps == ["heartbeat", "corosync"]
+
+
+SERVICE = ("property stonith-enabled=false", "primitive web ocf:pacekeeper:Dummy")
+
+
+def test_the_node_that_holds_the_quorum_is_stopped_only_by_force(make_nodes):
+    nodes = make_nodes(*SERVICE, names=THREE)
+    nodes.on("heartbeat stop$")
+    assert "n1 would lose quorum" in nodes.fails("cluster stop n2 n3")
+    nodes.succeeds("cluster stop n3")
+    nodes.stop("n3")
+    assert "n1 would lose quorum: start n3 first" in nodes.fails("cluster stop n2")
+    assert "n2 would lose quorum: start n3 first" in nodes.fails("cluster stop")
+    assert nodes.ran("heartbeat stop") == ["n3"]
+    nodes.succeeds("cluster stop -F n2")
+    assert nodes.ran("heartbeat stop") == ["n3", "n2"]
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ("cluster stop n1 n2",),
+        ("maintenance on", "cluster stop n2"),
+        ("resource stop web", "cluster stop n2"),
+        ("configure property no-quorum-policy=ignore", "cluster stop n2"),
+    ],
+)
+def test_a_stop_that_surprises_no_service_needs_no_force(make_nodes, lines):
+    nodes = make_nodes(*SERVICE, names=THREE)
+    nodes.on("heartbeat stop$")
+    nodes.stop("n3")
+    for line in lines:
+        nodes.succeeds(line)
+        nodes.cluster.run(1000)
+    assert "n2" in nodes.ran("heartbeat stop")
