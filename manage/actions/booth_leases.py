@@ -30,12 +30,21 @@ def _is_manual(ticket: str, configuration: str | None) -> bool:
     A ticket that was switched to manual mode keeps the expiry time of its last lease, but is never renewed. Booth 1.0
     does not pass the name of its configuration, so all files that define the ticket must agree.
     """
+    return _configured_modes(ticket, configuration) == {"manual"}
+
+
+def is_managed_by_booth(ticket: str, attributes: Mapping[str, str]) -> bool:
+    """Return whether booth has written a ticket's state, or has the ticket in its configuration on this machine."""
+    return ("owner" in attributes and "term" in attributes) or bool(_configured_modes(ticket, None))
+
+
+def _configured_modes(ticket: str, configuration: str | None) -> set[str]:
     modes: set[str | None] = set()
     for path in DIRECTORY.glob("*.conf"):
         if configuration in (None, path.stem):
             with suppress(OSError):
                 modes.add(_modes(read_whole(str(path), _BYTES_MAX).decode(errors="replace")).get(ticket))
-    return modes - {None} == {"manual"}
+    return {each for each in modes if each is not None}
 
 
 def _modes(text: str) -> dict[str, str]:

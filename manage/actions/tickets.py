@@ -10,7 +10,7 @@ from cib.tree.xml import Element, is_attribute_name
 from cib.values.ticket_leases import EXPIRES, LEASE
 from ipc import exit_codes
 from manage.actions.action_error import ActionError
-from manage.actions.booth_leases import is_lease
+from manage.actions.booth_leases import is_lease, is_managed_by_booth
 from manage.cib_backend import Backend, BackendError
 from manage.tickets import TicketAttributes, change, removal, states, tickets
 
@@ -37,6 +37,21 @@ def change_ticket(
     elif "granted" in wanted:
         removed = [*removed, LEASE]
     _apply(backend, [change(root, name, wanted, removed)])
+
+
+def check_manual_grant(root: Element, name: str) -> None:
+    """Raise ActionError if booth manages a ticket, because booth could grant it to another site at any time.
+
+    Force does not override this, since every manual grant needs force. Booth itself uses `crm_ticket`.
+    """
+    known = tickets(root).get(name)
+    if is_managed_by_booth(name, known.attributes if known else {}):
+        quoted = shlex.quote(name)
+        raise ActionError(
+            exit_codes.UNSAFE,
+            f"ticket '{name}' was not granted, because booth manages it: run 'booth grant {quoted}'",
+            (f"Only if booth is stopped at all sites, run 'crm_ticket --ticket {quoted} --grant --force'.",),
+        )
 
 
 def delete_ticket_state(backend: Backend, root: Element, name: str, *, force: bool) -> None:

@@ -9,7 +9,7 @@ from cib.tree.xml import Element
 from cib.values.ticket_leases import lease_end
 from crmsh.levels.framework.autocommit import FORCE_WORDS
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
-from manage.actions.tickets import change_ticket, delete_ticket_state
+from manage.actions.tickets import change_ticket, check_manual_grant, delete_ticket_state
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.status.model import TicketView
 from manage.tickets import SWITCHES, TicketAttributes, tickets
@@ -44,6 +44,8 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
             text = f"ticket {name} last time granted on {time.ctime(found.last_granted)}"
         session.report(TicketView(name, found.granted, found.standby, found.last_granted, expires, expired), text)
         return
+    if verb == "grant":
+        check_manual_grant(root, name)
     force = (
         session.force
         or len(words) < len(arguments)

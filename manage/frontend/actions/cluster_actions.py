@@ -8,7 +8,7 @@ from ipc import exit_codes
 from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import read_copy, set_property
 from manage.actions.fence_device_checks import check_all_devices
-from manage.actions.tickets import change_ticket
+from manage.actions.tickets import change_ticket, check_manual_grant
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
@@ -44,6 +44,8 @@ def _ticket(verb: str, backend: Backend, order: Order, tell: ProgressCallback) -
     if order.name not in known:
         near = did_you_mean(order.name, list(known))
         raise ActionError(exit_codes.NO_SUCH, f"there is no ticket '{order.name}' at this site{near}")
+    if verb == "grant":
+        check_manual_grant(root, order.name)
     change_ticket(backend, root, order.name, {attribute: value}, [], force=True)
     if verb == "grant" and known[order.name].standby:
         tell(f"Ticket {order.name} is in standby. Resources that depend on it stay stopped until you activate it")

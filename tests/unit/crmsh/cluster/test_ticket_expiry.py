@@ -173,3 +173,15 @@ def test_a_missed_renewal_does_not_overwrite_a_later_change(site, option):
     apply(site, request)
     assert b"lease-expires" not in site.cib.read_bytes()
     assert renewals(site) == []
+
+
+@pytest.mark.parametrize("evidence", ["state", "configuration"])
+def test_a_ticket_of_booth_is_not_granted_by_hand(site, evidence):
+    if evidence == "state":
+        site.booth_grants(END)
+        site.ticket("--revoke")
+    else:
+        site.cib.with_name("booth.conf").write_text('ticket = "T"\n')
+    assert "run 'booth grant T'" in run(site.cib, "site ticket grant T --force").err
+    assert not site.may_run_at(NOW)
+    assert not run(site.cib, "site ticket grant other --force").failed
