@@ -51,7 +51,7 @@ from host.adoption.config_conversion import (
 )
 from host.adoption.corosync_conf import Corosync, read_corosync_conf
 from host.adoption.option_names import use_option_names_of
-from host.adoption.preflight import KEEP, objections, offline_node_objections
+from host.adoption.preflight import KEEP, deleted_remote_objections, objections, offline_node_objections
 from host.install import system_setup
 from host.joining import node_service_control
 from host.joining.config_file_transfer import AUTHKEYS, FROM_PACEMAKER, HA_CF, JoinFiles
@@ -128,6 +128,7 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     machine = local_node_name()
     sbd, is_marked = pacemaker_control.sbd(), pacemaker_maintenance.are_in(theirs.document)
     yield from objections(theirs.corosync, configuration, machine, sbd, keeps_corosync=theirs.keeps_corosync)
+    yield from deleted_remote_objections(theirs.document)
     if theirs.keeps_corosync:
         try:
             load_all()

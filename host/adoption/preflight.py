@@ -7,8 +7,12 @@ from collections.abc import Collection, Iterator
 from msgspec import Struct
 
 from cib.catalogue.supported_resource_classes import why_not_run
+from cib.configuration import bundle_nodes, remote_nodes
+from cib.document import Document
 from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
+from cib.typed_views.status_view import HistoryEntryView, node_history, remote_states
+from crmd.recorded.operation_history import runs
 from host.adoption.corosync_conf import Corosync
 from host.joining.messages import Finding
 from manage.configuration.resources_needing_corosync import corosync_dependent_service
@@ -127,6 +131,20 @@ def offline_node_objections(absent: Collection[str], manager: str) -> Iterator[F
             f"run 'systemctl start {'pacemaker' if manager == 'Pacemaker' else 'heartbeat'}' there "
             "first, or remove the node from the cluster",
         )
+
+
+def deleted_remote_objections(document: Document) -> Iterator[Finding]:
+    """Yield a problem for each remote node that was deleted while it ran resources, which would start a second time."""
+    configured = {*remote_nodes(document), *bundle_nodes(document)}
+    for name in (each.name for each in remote_states(document) if each.name not in configured):
+        histories: dict[str, list[HistoryEntryView]] = {}
+        for entry in node_history(document, name):
+            histories.setdefault(entry.resource, []).append(entry)
+        if active := [resource for resource, entries in histories.items() if runs(tuple(entries))]:
+            yield Finding(
+                f"{', '.join(active)} may still run on the deleted remote node {name}",
+                f"stop these resources on {name} by hand, and then run 'crm_node --force --remove {name}'",
+            )
 
 
 def _readd_advice(name: str, kind: str, how: str) -> str:

@@ -23,7 +23,7 @@ from host.adoption.config_conversion import options_of, our_authkeys, our_cib, o
 from host.adoption.corosync_conf import read_corosync_conf
 from host.adoption.from_pacemaker import configuration_for_pacemaker
 from host.adoption.pacemaker_procedure import summarize
-from host.adoption.preflight import Sbd, objections
+from host.adoption.preflight import Sbd, deleted_remote_objections, objections
 from host.joining.config_file_transfer import FROM_PACEMAKER
 from host.joining.messages import File, Interface
 from ipc.access.secret_files import read_secret
@@ -445,3 +445,15 @@ def test_dual_stack_names_use_ipv4_unless_corosync_conf_excludes_it(setting, add
     conf = CONF.replace("10.0.0.1", "a").replace("10.0.0.2", "b").replace("transport: knet", setting)
     hosts = {"a": ("10.0.0.1", "fd00::1"), "b": ("10.0.0.2", "fd00::2")}
     assert links_of(conf, resolve=lambda name: hosts.get(name, (name,)))[2] == ("eth0", address)
+
+
+@pytest.mark.parametrize(("operation", "expected"), [("start", 1), ("stop", 0)])
+def test_resources_that_were_left_on_a_deleted_remote_node_prevent_the_migration(operation, expected):
+    document = Document.from_bytes(
+        f"""<cib admin_epoch="0" epoch="1" num_updates="0"><configuration><resources/></configuration><status>
+        <node_state id="db7" uname="db7" remote_node="true"><lrm id="db7"><lrm_resources><lrm_resource id="db">
+        <lrm_rsc_op id="db_last_0" operation="{operation}" call-id="5" rc-code="0" op-status="0" interval="0"/>
+        </lrm_resource></lrm_resources></lrm></node_state></status></cib>""".encode()
+    )
+    found = [each.text for each in deleted_remote_objections(document)]
+    assert found == ["db may still run on the deleted remote node db7"] * expected
