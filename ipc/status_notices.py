@@ -29,6 +29,8 @@ CIB_EDIT = "cib-edit"
 """The code of a notice that cib.xml was edited on a running node, which is its subject."""
 TCP_UNAVAILABLE = "tcp-unavailable"
 """The code of a notice that the DC has no TCP connection to its subjects."""
+REMOTE_UNREACHABLE = "remote-unreachable"
+"""The code of a notice that its subjects are remote nodes in maintenance that have stopped answering."""
 SCHEDULER_FAILED = "scheduler-failed"
 """The code of the notice that the DC's last scheduler run has failed."""
 

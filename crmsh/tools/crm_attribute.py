@@ -222,7 +222,7 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
         if wanted.section == "crm_config" and wanted.name.endswith(REPLICATION) and not wanted.identifier:
             backend.apply([_replication(wanted, found, value)])
             return
-        if found and not _has_synonyms(wanted):
+        if found and not _has_synonyms(wanted) and wanted.name != "maintenance-mode":  # Its end needs a review.
             pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
             backend.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
             return

@@ -66,8 +66,14 @@ def resume(case: Case, *, waits: bool = False) -> bool:
         return False
     case.oracle.requests -= {"maint", "nodemaint", "rscmaint", "unmanage"}
     if waits:
-        return bool([command for command in _resume_commands(case) if Waiting(command, is_resumed)(case)])
-    return bool([command for command in _resume_commands(case) if case.admin.crm(f"{command} --yes")])
+        ended = [command for command in _resume_commands(case) if Waiting(command, is_resumed)(case)]
+    else:
+        ended = [command for command in _resume_commands(case) if case.admin.crm(f"{command} --yes")]
+    # The shell refuses if a node would be fenced. The cluster must also be safe if the administrator insists.
+    refused = [] if cannot_resume(case) or not case.site.has_quorum() else _resume_commands(case)
+    for command in refused:
+        case.admin.crm(command, force=True, wait=waits)
+    return bool(ended or refused)
 
 
 def cannot_resume(case: Case) -> bool:

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from cib.configuration import bundle_nodes, fencing_devices, remote_nodes
 from cib.document import Document
-from cib.tree.xml import Element, clone, finder
+from cib.tree.xml import clone
 from cib.values.attribute_names import base_name
-from cib.values.scalars import is_true
+from manage.change.caused_fencing import ends_maintenance
 from manage.change.review import Review
 from manage.simulation.cluster_plan import ClusterPlan
 from manage.simulation.transition_steps import PlannedStep
-
-_SWITCHES = finder("configuration//nvpair[@name='maintenance-mode' or @name='maintenance' or @name='is-managed']")
 
 
 def interruptions_after_maintenance(review: Review) -> list[PlannedStep]:
@@ -19,7 +17,7 @@ def interruptions_after_maintenance(review: Review) -> list[PlannedStep]:
 
     The prediction uses the recorded state. The probes that follow may find that a service was changed by hand.
     """
-    if _suspensions(review.change.base) <= _suspensions(review.change.cib) or review.effects is None:
+    if not ends_maintenance(review.change.base, review.change.cib) or review.effects is None:
         return []
     if review.to_stop:  # The meta attributes disappear with their resources, which stop at once.
         return []
@@ -35,9 +33,3 @@ def steps_when_managed(document: Document) -> list[PlannedStep]:
     auxiliary = {*(each.id for each in fencing_devices(document)), *remote_nodes(document), *bundle_nodes(document)}
     steps = (each for each in ClusterPlan(root).steps if not each.blocked)
     return [each for each in steps if each.action == "fence" or base_name(each.subject) not in auxiliary]
-
-
-def _suspensions(cib: Element) -> set[str | None]:
-    return {
-        each.get("id") for each in _SWITCHES(cib) if is_true(each.get("value")) != (each.get("name") == "is-managed")
-    }

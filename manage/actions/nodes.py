@@ -14,7 +14,9 @@ from cib.values.attribute_names import REMOVAL
 from ipc import exit_codes
 from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import edit, read_copy
-from manage.cib_backend import Backend, BackendError
+from manage.change.operation import reject_fencing
+from manage.change.review import Review
+from manage.cib_backend import Backend, BackendError, own_name
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.error_conversion import client_errors_as
 from manage.configuration.sections import section_for
@@ -106,10 +108,22 @@ def delete_attribute(
 
 
 def change_attribute(
-    backend: Backend, node: str, name: str, value: str | None, lifetime: Lifetime, set_name: str = ""
+    backend: Backend,
+    node: str,
+    name: str,
+    value: str | None,
+    lifetime: Lifetime,
+    set_name: str = "",
+    *,
+    force: bool = False,
 ) -> None:
-    """Set a node attribute, or delete it if `value` is None. Raises ActionError or BackendError."""
+    """Set a node attribute, or delete it if `value` is None. Raises Failure.
+
+    Unless `force` is set, a change of maintenance mode is rejected if it would get a node fenced.
+    """
     if backend.live:
+        if (name, lifetime) == ("maintenance", "forever") and not force:
+            _check_maintenance(backend, node or own_name(backend), value or "off")
         with client_errors_as(BackendError):
             backend.client().update_attribute(name, value, node=node, lifetime=lifetime, set_name=set_name)
         return
@@ -126,6 +140,14 @@ def change_attribute(
             set_attribute(copy, element, name, value, set_name=set_name)
 
     edit(backend, change)
+
+
+def _check_maintenance(backend: Backend, node: str, value: str) -> None:
+    copy = read_copy(backend)
+    # A name that is unknown here is left to the controller, which also resolves other spellings.
+    if copy.find_node(node) is not None:
+        set_attribute(copy, node_element(copy, node), "maintenance", value)
+        reject_fencing(Review(copy, backend))
 
 
 def _change_status_attribute(backend: Backend, node: str, name: str, value: str | None) -> None:
@@ -218,7 +240,7 @@ def end_standby(backend: Backend, name: str) -> bool:
     return was
 
 
-def set_maintenance(backend: Backend, name: str, *, enabled: bool) -> None:
-    """Put a node in maintenance mode, or delete its `maintenance` attribute. Raises ActionError or BackendError."""
+def set_maintenance(backend: Backend, name: str, *, enabled: bool, force: bool = False) -> None:
+    """Put a node in maintenance mode, or delete its `maintenance` attribute. Raises Failure."""
     node_element(read_copy(backend), name)
-    change_attribute(backend, name, "maintenance", "on" if enabled else None, "forever")
+    change_attribute(backend, name, "maintenance", "on" if enabled else None, "forever", force=force)

@@ -3,6 +3,7 @@
 - `operation`: merges, reviews and commits a change
 - `review`: the problems, removals and predicted effects of a change
 - `instance_layout`, `removals`: the active resources that a change removes
+- `caused_fencing`: the nodes that a change would get fenced
 - `single_value`: the verdict on a command that sets one value
 - `stopping`: stops those resources under the old configuration
 - `raw_requests`: the same stop for the requests of `cibadmin` and `crm_shadow`

@@ -41,6 +41,13 @@ class ChangeRejected(Failure):
         self.cause = cause
 
 
+def reject_fencing(review: Review) -> None:
+    """Raise Failure if a change would get a node fenced. This is for commands that cannot ask about errors."""
+    if review.caused_fencing:
+        first, *others = (each.sentence() for each in review.caused_fencing)
+        raise Failure(exit_codes.CONFIG, first, tuple(others))
+
+
 class Dialogue:
     """The part of a change that an interface provides. This base class prints nothing and consents to nothing.
 

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from cib.errors import CibError
 from cib.tree.xml import Element, to_line
 from ipc.lazy_import import on_demand
+from ipc.status_notices import Topic
+from manage.change.caused_fencing import fencing_errors, may_cause_fencing
 from manage.change.instance_layout import may_remove_instances
-from manage.cib_backend import Backend
+from manage.cib_backend import Backend, BackendError
+from manage.common.error_conversion import client_errors_as
 from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
@@ -33,20 +37,46 @@ class Review:
     """The verdict on a change, which is the same for every interface.
 
     The base of `change` is the current CIB, with its status. A caller that already has the plan of that CIB passes it
-    as `plan`. Without `checks`, only a BMC that would fence the wrong node is a problem.
+    as `plan`. Without `checks`, the only problems are a BMC that would fence the wrong node, and `caused_fencing`.
+    If `backend` is a complete copy of a running cluster's CIB, pass the `topics` of the DC's status notices.
     """
 
     def __init__(
-        self, change: WorkingCopy, backend: Backend, checks: CheckPolicy | None = None, plan: ClusterPlan | None = None
+        self,
+        change: WorkingCopy,
+        backend: Backend,
+        checks: CheckPolicy | None = None,
+        plan: ClusterPlan | None = None,
+        *,
+        topics: Iterable[Topic] | None = None,
     ) -> None:
         self.change = change
         self._backend = backend
         self._checks = checks
         self._plan = plan
+        self._known_topics = topics
 
     @cached_property
     def problems(self) -> list[Report]:
         """The errors and warnings that the change introduces. Earlier errors are repeated as warnings."""
+        return [*self._configuration_problems(), *self.caused_fencing]
+
+    @cached_property
+    def caused_fencing(self) -> list[Report]:
+        """An error for each node that the change would get fenced. A CIB that ACLs filter allows no prediction."""
+        before, after = self.change.base, self.change.cib
+        is_cluster = self._backend.live or self._known_topics is not None
+        if not (is_cluster and may_cause_fencing(before, after)) or self._backend.is_filtered() or self.effects is None:
+            return []
+        return fencing_errors(before, after, self.effects, self._topics)
+
+    def _topics(self) -> Iterable[Topic]:
+        if self._known_topics is not None:
+            return self._known_topics
+        with client_errors_as(BackendError):
+            return self._backend.client().state().topics
+
+    def _configuration_problems(self) -> list[Report]:
         if self._checks is None:
             before, after = self.change.base, self.change.cib
             if _possible_fence_devices(before) == _possible_fence_devices(after):

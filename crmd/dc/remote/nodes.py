@@ -43,7 +43,7 @@ from crmd.recorded.remote_node_states import state_of
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import ClusterSettings, NodesAwaited, Quorum
-from ipc.status_notices import OTHER, Notices, Topic, state_topic
+from ipc.status_notices import OTHER, REMOTE_UNREACHABLE, Notices, Topic, state_topic
 from ipc.time_units import Milliseconds
 from lrmd.messages import OcfExit
 from pengine.graph import Graph
@@ -105,7 +105,18 @@ class RemoteNodes:
         self.joins = RemoteJoins(outbox, cib, join, execution)
         self.states: dict[str, State] = {}
         """The state of each node at the last scheduler run."""
-        self.advice: Notices = {}
+        self._notices: Notices = {}
+        self._in_maintenance: list[str] = []
+        """The remote nodes in maintenance whose connection a member was trying to restore at the last scheduler run."""
+
+    @property
+    def advice(self) -> Notices:
+        """The status notices. In maintenance, the CIB records neither the loss of a connection nor its return."""
+        lost = tuple(node for node in self._in_maintenance if self._routes.session(node).link is Link.LOST)
+        if not lost:
+            return self._notices
+        text = f"No answer from {', '.join(lost)}. Start pacekeeper-remoted there before you end maintenance."
+        return self._notices | {text: Topic(REMOTE_UNREACHABLE, lost)}
 
     # decisions
 
@@ -146,7 +157,13 @@ class RemoteNodes:
         self.states = states
         self._reachability.lost = [node for node, each in facts.items() if each.graph_fences and self._is_lost(node)]
         self._watched = self._observe(restrictions) if allowed is not graph else {}
-        self.advice = dict.fromkeys(self.joins.advice, OTHER) | dict(self._advice(facts))
+        self._notices = dict.fromkeys(self.joins.advice, OTHER) | dict(self._advice(facts))
+        self._in_maintenance = [
+            node
+            for node, each in facts.items()
+            if each.in_maintenance
+            and (states[node], each.kind, each.presence) == (State.JOINING, Kind.REMOTE, Presence.UP)
+        ]
         if facts:
             allowed = self._await_takeover(allowed, now, quorate=quorate)
             self._set_timer(now)

@@ -8,6 +8,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from manage.actions.edit_configuration import read_copy
 from manage.actions.maintenance_end import interruptions_after_maintenance
+from manage.change.operation import reject_fencing
 from manage.change.review import Review
 from manage.configuration.working_copy import WorkingCopy
 
@@ -16,7 +17,10 @@ def confirm_resuming(session: ShellSession, change: Callable[[WorkingCopy], obje
     """Try `change` on a copy of the live CIB, and pass the copy to `confirm_maintenance_end`."""
     if session.backend.live:
         change(copy := read_copy(session.backend))
-        confirm_maintenance_end(session, Review(copy, session.backend))
+        review = Review(copy, session.backend)
+        if not session.force:
+            reject_fencing(review)  # A question would suggest that the user can agree.
+        confirm_maintenance_end(session, review)
 
 
 def confirm_maintenance_end(session: ShellSession, review: Review) -> None:

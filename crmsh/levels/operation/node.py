@@ -169,7 +169,7 @@ def _maintenance(session: ShellSession, arguments: list[str], *, enabled: bool) 
             set_attribute(copy, node_element(copy, name), "maintenance", "on" if enabled else "off")
 
         confirm_resuming(session, change)
-        set_maintenance(session.backend, name, enabled=enabled)
+        set_maintenance(session.backend, name, enabled=enabled, force=session.force)
 
 
 def maintenance(session: ShellSession, arguments: list[str]) -> None:
@@ -200,7 +200,7 @@ def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
         value = arguments[3] if verb == "set" else None
         if lifetime == "reboot" or (session.backend.live and tag == "instance_attributes"):
             node_element(read_copy(session.backend), node)
-            change_attribute(session.backend, node, name, value, lifetime)
+            change_attribute(session.backend, node, name, value, lifetime, force=session.force)
             return
         _change_permanent(session, node, name, value, tag)
 

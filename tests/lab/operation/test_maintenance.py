@@ -85,7 +85,11 @@ def test_with_fencing_the_node_is_reset_before_its_services_start_elsewhere(make
     cluster = make_cluster(2)
     set_maintenance(cluster, "true", on="node1")
     cluster.lab["node1"].stop()
+    refused = cluster.lab["node2"].run(["crm", "maintenance", "off"], check=False)
+    assert refused.returncode
+    assert "would fence node1" in refused.stdout + (refused.stderr or "")
+    assert cluster.lab.fencings == []
     cause = boottime_ms()
-    set_maintenance(cluster, "false", on="node2")
+    cluster.lab["node2"].run(["crm", "-F", "maintenance", "off"])
     cluster.wait_running(on="node2", since=cause)
     assert len(cluster.lab.fencings) == 1

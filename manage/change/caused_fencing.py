@@ -1,0 +1,82 @@
+"""Finds the nodes that a change would get fenced, although it does not ask for fencing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from cib.configuration import cluster_options, fenceable_nodes, remote_nodes
+from cib.document import Document
+from cib.tree.xml import Element, finder, to_line
+from cib.values.scalars import is_true
+from cib.values.validation_reports import Report
+from ipc.status_notices import REMOTE_UNREACHABLE, Topic
+
+if TYPE_CHECKING:
+    from manage.effects.prediction import PredictedEffects
+
+_SWITCHES = finder("configuration//nvpair[@name='maintenance-mode' or @name='maintenance' or @name='is-managed']")
+_CONNECTIONS = finder("configuration/resources/*[descendant-or-self::*[@type='remote']]")
+_CONNECTION_RULES = finder(
+    "configuration/constraints | configuration/nodes//nvpair[@name='maintenance']"
+    " | configuration/crm_config//nvpair[@name='stop-all-resources']"
+)
+
+
+def ends_maintenance(before: Element, after: Element) -> bool:
+    """Return whether a change may end any form of maintenance, by removing its setting or by overriding it."""
+    if not (suspending := _switches(before, suspends=True)):
+        return False
+    overriding = _switches(after, suspends=False) - _switches(before, suspends=False)
+    return bool(overriding or suspending - _switches(after, suspends=True))
+
+
+def may_cause_fencing(before: Element, after: Element) -> bool:
+    """Return whether a change ends maintenance or may forbid a remote connection. This needs no scheduler run."""
+    if ends_maintenance(before, after):
+        return True
+    return bool(_CONNECTIONS(before)) and _connection_settings(before) != _connection_settings(after)
+
+
+def fencing_errors(
+    before: Element, after: Element, effects: PredictedEffects, topics: Callable[[], Iterable[Topic]]
+) -> list[Report]:
+    """Return an error for each node that the cluster would fence only because of a change.
+
+    `topics` returns those of the DC's status notices.
+    """
+    document = Document(before)
+    remotes = set(remote_nodes(document))
+    nodes = set(fenceable_nodes(document))
+    fenced = {step.subject: step.text for step in effects.steps if step.action == "fence"}
+    if not ends_maintenance(before, after):
+        nodes &= remotes
+    elif remotes and cluster_options(Document(after)).stonith_enabled:
+        silent = {name for each in topics() if each.code == REMOTE_UNREACHABLE for name in each.subjects}
+        if silent and not (status := effects.states_after.status).summary.maintenance_mode:
+            resumed = (each.name for each in status.nodes if each.name in silent and not each.maintenance)
+            fenced |= {name: f"fence {name}, which does not answer" for name in resumed}
+    if fenced:
+        nodes -= {step.subject for step in effects.unchanged.steps if step.action == "fence"}
+    advice = (
+        "Bring the node back first. If it is powered off, run 'stonith_admin --confirm={}'. "
+        "To have it fenced, use 'crm -F'"
+    )
+    return [
+        Report("node.fenced", "error", f"after this change, the cluster would {text}. {advice.format(name)}")
+        for name, text in fenced.items()
+        if name in nodes
+    ]
+
+
+def _switches(cib: Element, *, suspends: bool) -> set[str | None]:
+    """Return the IDs of the settings that suspend management, or of those that enable it."""
+    return {
+        each.get("id")
+        for each in _SWITCHES(cib)
+        if (is_true(each.get("value")) != (each.get("name") == "is-managed")) == suspends
+    }
+
+
+def _connection_settings(cib: Element) -> list[str]:
+    return [to_line(each) for each in (*_CONNECTIONS(cib), *_CONNECTION_RULES(cib))]
