@@ -55,16 +55,20 @@ class ServiceFailover(Struct, frozen=True):
     reasons: tuple[FailoverReason, ...] = ()
 
 
-def start_risks(services: Iterable[ServiceFailover], starts: Iterable[tuple[str, str]]) -> Iterator[tuple[str, Remedy]]:
+def start_risks(
+    services: Iterable[ServiceFailover], starts: Iterable[tuple[str, str]], *, only_certain: bool = False
+) -> Iterator[tuple[str, Remedy]]:
     """Yield a warning and advice for each service that would start on a node that is not ready for it.
 
-    `starts` are pairs of a primitive and a node. The obstacles that the scheduler itself knows are omitted.
+    `starts` are pairs of a primitive and a node. The obstacles that the scheduler itself knows are omitted. With
+    `only_certain`, so are the differences between the nodes, which are normal during an update.
     """
+    kinds = _FOUND_ON_NODES - {DIFFERENCE} if only_certain else _FOUND_ON_NODES
     planned = set(starts)
     for service in services:
         by_node: dict[str, list[FailoverReason]] = {}
         for reason in service.reasons:
-            if reason.effect == "blocks" and reason.kind in _FOUND_ON_NODES:
+            if reason.effect == "blocks" and reason.kind in kinds:
                 for node in (each for each in reason.nodes if (reason.resource, each) in planned):
                     by_node.setdefault(node, []).append(reason)
         for node, reasons in by_node.items():

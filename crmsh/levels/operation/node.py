@@ -14,7 +14,7 @@ from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.json_documents import Names, Value
 from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from crmsh.levels.framework.stray_arguments import reject_stray
-from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_switchover
+from crmsh.levels.resources.failover_warnings import check_destinations, warn_about_switchover
 from ipc.lazy_import import on_demand
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.fence_node import request_fencing
@@ -120,7 +120,7 @@ def standby(session: ShellSession, arguments: list[str]) -> None:
     for name in names:
         node_element(copy, name)
     warn_about_switchover(session, copy, "", names.__contains__)
-    warn_about_destinations(session, partial(_set_standby, names, "on"))
+    check_destinations(session, partial(_set_standby, names, "on"))
     for name in names:
         if lifetime == "reboot" and not session.backend.live:
             node = node_element(copy, name)
@@ -153,7 +153,7 @@ def _has_status(copy: WorkingCopy, node: Element) -> bool:
 def online(session: ShellSession, arguments: list[str]) -> None:
     """Take nodes out of standby."""
     names, _ = _names(session, arguments)
-    warn_about_destinations(session, partial(_set_standby, names, "off"))
+    check_destinations(session, partial(_set_standby, names, "off"))
     for name in names:
         warning = state_owners.online_warning(session.backend.parsed(), name)
         if not end_standby(session.backend, name):

@@ -1,4 +1,4 @@
-"""Warns before a planned failover about nodes that are not ready, and about the side effects on databases."""
+"""Presents the risks of a planned failover: nodes that are not ready, and the side effects on databases."""
 
 from __future__ import annotations
 
@@ -33,23 +33,25 @@ def warn_about_switchover(
             session.warning(text)
 
 
-def warn_about_destinations(session: ShellSession, change: Callable[[WorkingCopy], object]) -> None:
-    """Try `change` on a copy of the live CIB, and call `warn_about_effects`. -F skips this, as it queries the nodes."""
+def check_destinations(session: ShellSession, change: Callable[[WorkingCopy], object]) -> None:
+    """Try `change` on a copy of the live CIB, and call `check_handover`. -F skips this, as it queries the nodes."""
     if session.backend.live and not session.force:
         change(copy := read_copy(session.backend))
-        warn_about_effects(session, prediction.PredictedEffects(copy.base, copy.cib))
+        check_handover(session, prediction.PredictedEffects(copy.base, copy.cib))
 
 
-def warn_about_effects(session: ShellSession, effects: prediction.PredictedEffects) -> None:
-    """Warn if a change moves a service to a node that is not ready.
+def check_handover(session: ShellSession, effects: prediction.PredictedEffects) -> None:
+    """Raise CommandError if a change hands a service over to a node that is known not to be ready.
 
-    At the shell's prompt, raise CommandError if the user then declines.
+    A node that only differs causes a warning, and a question at the shell's prompt.
     """
     if session.dry_run:
         session.prediction = effects
     risks = planned.risks_of_change(session.backend, effects)
-    for text in risks:
+    if risks.refusals:
+        raise CommandError(f"nothing was changed ('crm -F' proceeds anyway): {'. '.join(risks.refusals)}")
+    for text in risks.warnings:
         session.warning(text)
     is_at_prompt = session.interactive and not (session.is_single or session.dry_run)
-    if risks and is_at_prompt and not session.confirm("Continue anyway?", default=True):
+    if risks.warnings and is_at_prompt and not session.confirm("Continue anyway?", default=True):
         raise CommandError("nothing was changed")

@@ -9,7 +9,7 @@ from crmsh.levels.framework.autocommit import FORCE_WORDS, edit_and_report
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.command_progress import print_progress, wait_until_idle
 from crmsh.levels.framework.stray_arguments import reject_stray
-from crmsh.levels.resources.failover_warnings import warn_about_destinations, warn_about_effects, warn_about_switchover
+from crmsh.levels.resources.failover_warnings import check_destinations, check_handover, warn_about_switchover
 from manage.actions import move_and_ban
 from manage.actions.edit_configuration import read_copy
 from manage.actions.move_constraints import clear_leftovers, lifetime_end
@@ -61,12 +61,12 @@ def move(session: ShellSession, arguments: list[str]) -> None:
     warn_about_switchover(session, current, arguments[0], lambda primary: primary != node)
     is_forced, keep, is_live = is_forced or session.force, KEEP in arguments or bool(end), session.backend.live
     waits = not keep or (session.wait and not is_forced)
-    warn = partial(warn_about_effects, session)
+    check = partial(check_handover, session)
 
     def change(copy: WorkingCopy) -> list[str]:
         moved = move_and_ban.move(copy, arguments[0], node, end, force=is_forced)
         if is_live and not is_forced:
-            warn(check_move(copy, moved, allow_later=not waits))
+            check(check_move(copy, moved, allow_later=not waits))
         session.goals = [moved.goal]
         return [moved.text]
 
@@ -85,7 +85,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
         keep=keep,
         unchecked=is_forced,
         force=session.force,
-        review=warn,
+        review=check,
     )
     for sentence in () if session.wait else (*done.verdict.mishaps, *done.verdict.problems):
         session.warning(sentence)
@@ -118,7 +118,8 @@ def ban_resource(session: ShellSession, arguments: list[str]) -> None:
     if arguments[2:]:
         _check_repeated(session, read_copy(session.backend), arguments[1:])
     _wait_for_its_start(session, arguments[0], arguments[1:])
-    warn_about_destinations(session, change)
+    if set(arguments[1:]).isdisjoint(FORCE_WORDS):
+        check_destinations(session, change)
     edit_and_report(session, change)
 
 
@@ -132,5 +133,5 @@ def clear_resource(session: ShellSession, arguments: list[str]) -> None:
             f"there was nothing to clear for '{name}': no matching move or ban constraint exists"
         ]
 
-    warn_about_destinations(session, change)
+    check_destinations(session, change)
     edit_and_report(session, change)

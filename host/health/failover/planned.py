@@ -9,15 +9,21 @@ from contextlib import suppress
 from cib.errors import CibError
 from cib.values.attribute_names import base_name
 from crmd.client import ClientError, names_server
+from host.health.database_replication import replica_statuses
 from host.health.failover.node_facts import Scope
 from host.health.failover.readiness import Observed, assess_failover
 from host.health.node_inspection import inspect_for_failover, inspectable_nodes
 from host.health.service_files.collection import examine_nodes
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
+from manage.effects.handover import HandoverRisks, handover_risks, planned_starts, unguarded_promotions
 from manage.effects.prediction import PredictedEffects
+from manage.replication.state_collection import query_instances
 from manage.status.background_health_results import read_report
+from manage.status.conditions import cluster_of
 from manage.status.failover_readiness import ServiceFailover, start_risks
+from manage.status.reader import read_status
+from manage.status.replication_status import ReplicaStatus
 from manage.status.service_status import read_status_with_services
 
 _JOIN_IDLE_MS = 20_000
@@ -51,18 +57,24 @@ def current_failover(
         return ()
 
 
-def risks_of_change(backend: Backend, effects: PredictedEffects) -> Sequence[str]:
-    """Return a warning for each running service that a change would move to a node that is not ready for it."""
+def risks_of_change(backend: Backend, effects: PredictedEffects) -> HandoverRisks:
+    """Query the nodes to which a change would move services or promoted roles, and return the risks."""
     try:
-        steps = effects.interruptions
+        starts, promotions = planned_starts(effects), unguarded_promotions(effects)
     except CibError:
+        return HandoverRisks()
+    names, nodes = {name for name, _ in starts}, {node for _, node in starts}
+    services = current_failover(backend, names, nodes) if starts else ()
+    return handover_risks(effects, services, _current_replicas(backend) if promotions else ())
+
+
+def _current_replicas(backend: Backend) -> Sequence[ReplicaStatus]:
+    try:
+        document, now = backend.parsed(), int(time.time())
+        readings = query_instances(document)
+        return list(replica_statuses(read_status(document), lambda: cluster_of(document, now), readings, now))
+    except (ClientError, CibError, Failure):
         return ()
-    moves = [each for each in steps if each.destination != each.origin]
-    starts = {(base_name(each.subject), each.destination) for each in moves if each.destination}
-    if not starts:
-        return ()
-    services = current_failover(backend, {name for name, _ in starts}, {node for _, node in starts})
-    return [remedy.after(text) for text, remedy in start_risks(services, starts)]
 
 
 def risks_on_node(backend: Backend, node: str) -> Sequence[str]:

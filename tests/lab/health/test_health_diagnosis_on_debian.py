@@ -168,6 +168,6 @@ def test_faults_of_a_database(site: Site) -> None:
     site.do(f"mkdir -p /dev/data; ln -s {DISK} /dev/data/db", node)
     site.do("crm resource param disk set device /dev/data/db")
     is_served(site, "database", node)
-    site.do(f"crm node standby {node}")
+    site.do(f"crm -F node standby {node}")
     tells(site, r"^CRITICAL     disk .*/dev/data/db")
     assert site.lab.fencings == site.lab.double_mounts == []
