@@ -204,14 +204,17 @@ class Client:
         interval_ms: int = -1,
         *,
         refresh: bool = False,
+        abandon: bool = False,
         limit_ms: int = 0,
     ) -> Done:
         """Clear resource failures and probe the resources again. With `refresh`, clear the whole operation history.
 
         An empty `resource`, `node` or `operation` matches all. The cleanup first waits up to `limit_ms` for running
-        operations to finish.
+        operations to finish. `abandon` gives up a deleted resource that cannot be stopped.
         """
-        return self._ask(lambda n: CleanupResource(n, resource, node, operation, interval_ms, refresh), Done, limit_ms)
+        return self._ask(
+            lambda n: CleanupResource(n, resource, node, operation, interval_ms, refresh, abandon), Done, limit_ms
+        )
 
     def reload(self, resource: str, node: str, timeout_ms: int, limit_ms: int) -> Done:
         """Reload a running primitive on a node. `limit_ms` also allows for a monitor that must finish first."""

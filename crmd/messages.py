@@ -101,6 +101,8 @@ class CleanupResource(msgspec.Struct, frozen=True, tag=True):
     operation: str = ""
     interval_ms: int = -1
     refresh: bool = False
+    abandon: bool = False
+    """Forget a deleted `resource` that may be active and that the cluster cannot stop."""
 
 
 class ReloadResource(msgspec.Struct, frozen=True, tag=True):

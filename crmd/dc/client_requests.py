@@ -69,6 +69,8 @@ class _CleanupExceptions:
     """Deleted resources that were cleaned up but may still be running, as `RESOURCE on NODE`."""
     kept: list[str] = field(default_factory=list)
     """Deleted resources that may be active, and that the cluster still has to stop."""
+    unstopped: list[str] = field(default_factory=list)
+    """Deleted resources that may be active, and that `stop-removed-resources=false` leaves running."""
     awaited: list[str] = field(default_factory=list)
     """Resources that were skipped because they may be migrating to the node, where a probe would be premature."""
     left_running: list[str] = field(default_factory=list)
@@ -212,8 +214,8 @@ class DcClients:
             stop_failed = has_failed_stop(history) and not is_busy
             options = self._cib.options()
             will_stop = options.stop_removed_resources and not options.maintenance_mode and not stop_failed
-            if is_busy or will_stop or not cleanup.request.resource:
-                remarks.kept.append(place)
+            if is_busy or will_stop or not (cleanup.request.resource and cleanup.request.abandon):
+                (remarks.kept if options.stop_removed_resources else remarks.unstopped).append(place)
                 # Clearing only the failure makes the scheduler retry the stop.
                 return replace(cleanup, for_good=False) if stop_failed else None
             remarks.may_run.append(place)
@@ -330,6 +332,7 @@ def _is_selected_failure(entry: HistoryEntryView, request: CleanupResource) -> b
 def _describe_skipped(gone: _CleanupExceptions) -> str:
     told = {
         "no longer configured, and will be stopped as soon as possible": gone.kept,
+        "no longer configured but may be active, so only a forced cleanup by name forgets it": gone.unstopped,
         "skipped because a live migration may be in progress": gone.awaited,
         "skipped because the node is disconnected and may still run the resource": gone.left_running,
     }

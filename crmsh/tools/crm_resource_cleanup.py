@@ -27,7 +27,9 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
     interval_ms = interval_ms_or(given.get("interval"), 0) if given.has("interval") else -1
 
     def ask(name: str) -> Done:
-        return backend.client().cleanup(name, node, given.get("operation"), interval_ms, refresh=given.has("refresh"))
+        return backend.client().cleanup(
+            name, node, given.get("operation"), interval_ms, refresh=given.has("refresh"), abandon=given.has("force")
+        )
 
     resource, done = clean_up(copy, resource, ask, alone=given.has("force") or not resource)
     element = check_known(copy, resource) if resource else None

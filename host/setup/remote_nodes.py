@@ -81,7 +81,7 @@ def remove_remote_node(context: ProcedureContext, name: str) -> None:
     if context.backend.live and not context.dry_run:
         # Members in standby or offline keep the connection's history. The scheduler would infer a node from that
         # history, and fence the node once it has no status.
-        context.backend.client().cleanup(name, refresh=True)
+        context.backend.client().cleanup(name, refresh=True, abandon=True)
     delete_node_status(context.backend, name, name)
     # Remove the entry last, because a repeated command finds the node by it.
     edit(context.backend, partial(_remove_entry, name=name), context.force)

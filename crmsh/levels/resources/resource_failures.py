@@ -48,7 +48,8 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
 
     def ask(name: str) -> Done:
         client = session.backend.client()
-        return client.cleanup(name, node, refresh=refresh, limit_ms=_report_pending(session, name, node))
+        limit_ms, is_forced = _report_pending(session, name, node), session.force or words != arguments
+        return client.cleanup(name, node, refresh=refresh, abandon=is_forced, limit_ms=limit_ms)
 
     if resource:
         copy = read_copy(session.backend)

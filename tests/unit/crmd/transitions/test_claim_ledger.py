@@ -146,7 +146,7 @@ def test_an_abandoned_resource_is_not_stopped_but_is_probed_before_its_successor
     cluster = on_n3()
     maintenance(cluster, "true")
     change(cluster, delete("//primitive[@id='db']"))
-    ask(cluster, CleanupResource(2, "db"))
+    ask(cluster, CleanupResource(2, "db", abandon=True))
     maintenance(cluster, "false")
     assert cluster.where("db") == ["n3"]
 

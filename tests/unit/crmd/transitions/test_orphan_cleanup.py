@@ -48,7 +48,7 @@ def with_a_resource_that_can_not_be_stopped() -> Stage:
 def test_cleanup_of_a_deleted_resource_reports_where_it_may_still_run() -> None:
     cluster = with_a_resource_that_can_not_be_stopped()
     node = cluster.where("old")[0]
-    assert forgotten(cluster, CleanupResource(5, "old")) == (
+    assert forgotten(cluster, CleanupResource(5, "old", abandon=True)) == (
         f"cleared the state of old, which is no longer configured; "
         f"these resources may still be running and must be stopped by hand: old on {node}"
     )
@@ -57,16 +57,17 @@ def test_cleanup_of_a_deleted_resource_reports_where_it_may_still_run() -> None:
     assert 'id="kept"' in document(cluster)
 
 
+@pytest.mark.parametrize("name", ["", "old"])
 @pytest.mark.parametrize("refresh", [False, True])
-def test_full_cleanup_retries_the_failed_stop_of_an_orphan(refresh) -> None:
+def test_cleanup_without_force_retries_the_failed_stop_of_an_orphan(name, refresh) -> None:
     cluster = with_a_resource_that_can_not_be_stopped()
     (node,) = cluster.where("old")
-    text = forgotten(cluster, CleanupResource(5, refresh=refresh))
+    text = forgotten(cluster, CleanupResource(5, name, refresh=refresh))
     assert text.endswith(f"will be stopped as soon as possible: old on {node}")
     assert "old_last_failure_0" in document(cluster)
 
     cluster.results.clear()
-    forgotten(cluster, CleanupResource(6, refresh=refresh))
+    forgotten(cluster, CleanupResource(6, name, refresh=refresh))
 
     assert cluster.where("old") == []
 
@@ -144,7 +145,7 @@ def test_cleanup_during_deletion_drops_only_resources_that_will_not_be_stopped()
         delay = set_property("transition-delay", "2s")
         cluster.ask(cluster.acting_dc(), ApplyCib(1, (delay, set_property(*option), DELETE_OLD)))
         cluster.run(200)
-        told = forgotten(cluster, CleanupResource(2, "old", refresh=True))
+        told = forgotten(cluster, CleanupResource(2, "old", refresh=True, abandon=True))
         cluster.run(5000)
         assert (f"will be stopped as soon as possible: old on {node}" in told) == is_kept
         assert cluster.where("old") == ([] if is_kept else [node])
