@@ -14,7 +14,7 @@ from crmsh.invocation.preferences import load as load_preferences
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.invocation.tool_runner import INTERRUPTED, replace_closed_streams
 from crmsh.levels.framework.command_framework import CHANGE_OPTIONS, Quit, ShellSession
-from crmsh.levels.framework.command_lookup import find
+from crmsh.levels.framework.command_lookup import find, is_edit
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.signal_exit import exit_on_signal
@@ -336,11 +336,16 @@ def _script_lines(session: ShellSession, text: str) -> Iterator[str]:
 def _run_script(session: ShellSession, lines: Iterator[str]) -> None:
     """Run a crm script line by line, continuing after errors.
 
-    Stop if a command that selects a CIB fails, because the following lines would change the wrong CIB.
+    A failed edit prevents the next commit. Stop if a command that selects a CIB fails, because the following lines
+    would change the wrong CIB.
     """
     try:
         for line in lines:
-            if not run_line(session, line) and _chooses_cib(session, line):
+            if run_line(session, line):
+                continue
+            if session.is_editing and is_edit(session.path[-1], line):
+                session.failed_edit = session.failed_edit or session.line_number
+            if _chooses_cib(session, line):
                 session.error(
                     "the script was aborted, because its remaining commands were meant for a shadow CIB "
                     "that could not be selected"

@@ -10,14 +10,13 @@ from typing import TYPE_CHECKING, TextIO, cast
 from cib.errors import CibError
 from crmd.client_errors import ClientError
 from crmsh.levels.framework.command_framework import Quit, ShellSession
-from crmsh.levels.framework.command_lookup import find, split_pipe
+from crmsh.levels.framework.command_lookup import is_edit, split_pipe
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.shell.autosave import Autosave
 from ipc.access.secret_masking import is_secret
 from ipc.lazy_import import on_demand
 from ipc.tool_error import Failure, format_os_error
 from manage.language.line_continuation import logical_lines
-from manage.language.word_splitting import split_words
 
 if TYPE_CHECKING:
     from crmd import client
@@ -31,13 +30,6 @@ else:
     external_programs = on_demand("crmsh.shell.external_programs")
     secrets_in_lines = on_demand("manage.common.secrets_in_lines")
     secret_masking = on_demand("manage.report.secret_masking")
-
-_EDITING_COMMANDS = {
-    "configure": "default-timeouts delete edit erase filter load modgroup rename schema set",
-    "assist": "template weak-bond",
-    "template": "apply",
-}
-"""The commands whose failure leaves the pending changes incomplete."""
 
 
 class PromptLoop:
@@ -114,24 +106,16 @@ class PromptLoop:
     def _run(self, line: str) -> None:
         session = self._session
         session.failed = False
-        if self._may_be_outdated and session.has_copy and self._was_edit(line):
+        if self._may_be_outdated and session.has_copy and is_edit(session.path[-1], line):
             self._may_be_outdated = False
             with suppress(Failure, CibError):  # Editing continues while the cluster is unreachable.
                 change_review.catch_up(session)
         command, program = split_pipe(session.path[-1], line)
         succeeded = run_line(session, line) if program is None else self._run_into(command, program)
-        if not succeeded and session.is_editing and self._was_edit(line):
+        if not succeeded and session.is_editing and is_edit(session.path[-1], line):
             words = line.split()
             shown = f"{words[0].partition('=')[0]} ..." if has_secret(line, session.obscured) else " ".join(words)
             session.omissions.append(f"this line was rejected: {shown.encode(errors='replace').decode()}")
-
-    def _was_edit(self, line: str) -> bool:
-        """Return whether a line was meant to change the working copy. An unknown command may be a misspelt keyword."""
-        words = [word.text for word in split_words(line, partial=True)]
-        found = find(self._session.path[-1], words)
-        if found.command is not None:
-            return found.command.name in _EDITING_COMMANDS.get(found.level.name, "").split()
-        return bool(found.keyword) or found.unknown
 
     def _run_into(self, command: str, program: str) -> bool:
         """Run a command, and pass its output to a shell command."""

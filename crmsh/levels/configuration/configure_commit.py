@@ -132,7 +132,12 @@ def commit_implicitly(session: ShellSession, question: str = "") -> None:
 
 def _commit(session: ShellSession, force: bool, question: str = "") -> bool:
     """Commit the pending changes after their dialogue. Return False if there are none."""
-    had_failed = session.failed
+    if session.failed_edit and session.has_changes and not force:
+        session.copy.note_refusal()
+        raise CommandError(
+            f"not committed: the changes are incomplete, because line {session.failed_edit} failed. "
+            "Correct that line, or use 'commit force'"
+        )
     try:
         review = _make_change(session, force, CommitDialogue(session, question), _commit_policy(session))
     except Conflict as error:
@@ -143,14 +148,13 @@ def _commit(session: ShellSession, force: bool, question: str = "") -> bool:
     except ChangeRejected as error:
         raise _refusal(session, error) from None
     if review is None:
+        session.failed_edit = 0
         session.info("nothing changed, nothing to commit")
         return False
     if not (session.interactive or question):
         name_interruptions(session, review)
     if session.interactive and not session.dry_run:
         session.info(f"committed the changes to {changed_names(review.change)}")
-    elif had_failed and not session.interactive:
-        session.warning("a failed line does not prevent the commit: 'crm --atomic' commits all lines or none")
     return True
 
 

@@ -202,6 +202,8 @@ class ShellSession(Struct, eq=False):
     """--atomic: the script commits once, at its end."""
     omissions: list[str] = field(default_factory=list)
     """Warnings about input that is missing from the pending changes, such as a line that the prompt rejected."""
+    failed_edit: int = 0
+    """The number of the first script line that is missing from the pending changes because it failed, or 0."""
     needs_review: bool = False
     """Whether the pending changes include some that the user did not type, such as a rollback."""
     overridden_errors: tuple[Report, ...] = ()
@@ -401,7 +403,7 @@ class ShellSession(Struct, eq=False):
         """Discard the working copy. The next use reloads it."""
         self._copy = None
         if not self.backend.is_dry_run:  # `commit --dry-run` restores the working copy
-            self.omissions, self.needs_review = [], False
+            self.omissions, self.failed_edit, self.needs_review = [], 0, False
 
     def restore_copy(self, copy: WorkingCopy | None) -> None:
         """Restore an earlier working copy."""

@@ -15,6 +15,12 @@ EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?
 """Commands that are available at every level."""
 REPORTS = ("status", "explain", "health")
 """Read-only commands that are available at every level without a command of the same name."""
+_EDITING_COMMANDS = {
+    "configure": "default-timeouts delete edit erase filter load modgroup rename schema set",
+    "assist": "template weak-bond",
+    "template": "apply",
+}
+"""The commands whose failure leaves the pending changes incomplete."""
 
 
 class FoundCommand(Struct, frozen=True):
@@ -126,3 +132,11 @@ def _is_subsequence(known: str, letters: str) -> bool:
     """Return whether `letters` occur in order in `known` and share its first letter, like `cfg` and `configure`."""
     rest = iter(known)
     return len(letters) > 1 and known[0] == letters[0] and all(letter in rest for letter in letters)
+
+
+def is_edit(level: Level, line: str) -> bool:
+    """Return whether a line was meant to change the working copy. An unknown command may be a misspelt keyword."""
+    found = find(level, [word.text for word in split_words(line, partial=True)])
+    if found.command is not None:
+        return found.command.name in _EDITING_COMMANDS.get(found.level.name, "").split()
+    return bool(found.keyword) or found.unknown

@@ -245,7 +245,7 @@ def script(cib, lines, *options):
 @pytest.mark.parametrize(
     "ending",
     [
-        [REJECTED, "commit"],
+        [REJECTED, "commit force"],
         ["commit", REJECTED],
         ["up", f"configure {REJECTED}"],
         ["commit", "up", "resource stop db"],
@@ -256,6 +256,21 @@ def test_only_an_atomic_script_commits_nothing_after_a_failure(cib, ending):
     assert script(cib, ["configure", NEW, *ending], "--atomic") == 1
     assert cib.read_text() == TWO_NODES
     script(cib, ["configure", NEW, *ending])
+    assert '"new"' in cib.read_text()
+
+
+@pytest.mark.parametrize(
+    "lines", [[NEW, REJECTED, "commit"], [NEW, "locaton x new 1: alpha"], [REJECTED, NEW, "commit", "commit", "up"]]
+)
+def test_a_script_does_not_commit_changes_that_lack_a_failed_line(cib, capsys, lines):
+    assert script(cib, ["configure", *lines]) == 1
+    assert cib.read_text() == TWO_NODES
+    assert re.search("not committed: .* line [23] failed", capsys.readouterr().err)
+
+
+@pytest.mark.parametrize("lines", [["show nothing"], [REJECTED, "commit"], [REJECTED, "up", "configure"]])
+def test_other_failures_do_not_prevent_a_commit(cib, lines):
+    assert script(cib, ["configure", *lines, NEW, "commit"]) == 1
     assert '"new"' in cib.read_text()
 
 
