@@ -27,6 +27,7 @@ from ipc.status_notices import Notices
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import ControllerToExecutor, ExecutorToController
 from pengine.graph import Busy, Graph
+from stonith.device import Device
 from stonith.messages import FenceRecord
 from stonith.power_off_times import PowerOffTimes
 
@@ -120,6 +121,13 @@ class NodeTaskDone(msgspec.Struct, frozen=True, tag=True):
     sender: str
     number: int
     reply: ClientReply
+
+
+class SbdChecked(msgspec.Struct, frozen=True, tag=True):
+    """Event: whether the local sbd daemon would read a message from an SBD fence device."""
+
+    device: Device
+    is_watched: bool
 
 
 class Link(NamedTuple):

@@ -1,4 +1,4 @@
-"""Track the devices that have reported a running node as off, and must therefore not fence it."""
+"""Track the devices that would confirm the fencing of a node that keeps running, and must therefore not fence it."""
 
 from collections.abc import Collection, Iterable
 from zlib import crc32
@@ -16,8 +16,10 @@ def power_source(device: Device, target: str) -> PowerSource:
     return PowerSource(device.id, target, crc32(repr((device.agent, device.command("status"), parameters)).encode()))
 
 
-def describe_bar(device: str, target: str) -> str:
+def describe_bar(device: str, target: str, *, is_sbd: bool = False) -> str:
     """Return the reason why a barred device is not used."""
+    if is_sbd:
+        return f"{device} is not used to fence {target}, because sbd on {target} does not watch the device's disks"
     return f"{device} is not used to fence {target}, because it reported {target} as off while {target} was running"
 
 

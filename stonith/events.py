@@ -44,7 +44,10 @@ class SilenceChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class PowerTested(msgspec.Struct, frozen=True, tag=True):
-    """Event: a fence device test has received a node's power status."""
+    """Event: a fence device test has received a node's power status.
+
+    For an SBD device, only the target's own result counts. It means whether sbd watches the device's disks.
+    """
 
     device: Device
     target: str

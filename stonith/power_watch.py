@@ -212,10 +212,16 @@ class PowerWatch:
         return all(len(level) > 1 for level in self._levels_of(target) if device in level)
 
     def tested(self, event: PowerTested, now: Milliseconds) -> None:
-        """Learn from a `status` call of a fence device test."""
-        if self._registry.reports_power(event.device):
+        """Learn from a `status` call of a fence device test, or from a check of the local sbd daemon."""
+        device = event.device
+        if device.is_sbd:
+            is_own = event.target == self._node and self._devices.get(device.id) == device
+            is_news = is_own and event.is_on == self.bars.is_barred(device, self._node)
+        else:
+            is_news = self._registry.reports_power(device)
+        if is_news:
             state = PowerState.ON if event.is_on else PowerState.OFF
-            self._publish(event.device, event.target, event.life, state, 0, now)
+            self._publish(device, event.target, event.life, state, 0, now)
 
     def _check_off(self, device: Device, target: str, now: Milliseconds) -> None:
         if target in self._silent and target not in self._off:
@@ -262,7 +268,7 @@ class PowerWatch:
             self._on[source] = (reading.life, now)
             self._cut.pop(source, None)
             if self.bars.lift(source):
-                text = f"{source.device} reports {target} as on, and is used to fence it again"
+                text = f"{source.device} works for {target}, and is used to fence it again"
                 self._out.append(Note("notice", "fence.unbarred", text, {"device": source.device, "target": target}))
         if reading.life != self._lives.get(target, 0):
             return
@@ -285,10 +291,13 @@ class PowerWatch:
         """Adopt the bars of the member `holder`, and confirm new ones to all members."""
         new = self.bars.add(bars, holder)
         for bar in new:
-            text = describe_bar(bar.device, bar.target)
+            text = self._describe_bar(bar.device, bar.target)
             self._out.append(Note("error", "fence.barred", text, {"device": bar.device, "target": bar.target}))
         if new:
             self._send((), ShareRecords((), barred=tuple(new)))
+
+    def _describe_bar(self, device: str, target: str) -> str:
+        return describe_bar(device, target, is_sbd=device in self._devices and self._devices[device].is_sbd)
 
     def _share_bars(self, to: tuple[str, ...] = ()) -> None:
         if self.bars.active:
@@ -323,4 +332,4 @@ class PowerWatch:
 
         barred = {step.device.id: None for each in plan for step in each if self.bars.is_barred(step.device, target)}
         usable = [each for each in plan if not any(step.device.id in barred for step in each)]
-        return sorted(usable, key=rank), [describe_bar(device, target) for device in barred]
+        return sorted(usable, key=rank), [self._describe_bar(device, target) for device in barred]

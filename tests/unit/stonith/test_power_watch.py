@@ -411,3 +411,21 @@ def test_an_isolated_node_ignores_its_barred_bmc():
     site = Site(*(device(f"bmc-{name}", "fence_ipmilan", name) for name in ("n1", "n2")), count=2, says={"bmc-n1": OFF})
     switched_off(site)
     assert not site.seen(FencedAlive)
+
+
+def test_an_sbd_device_is_not_used_while_the_target_does_not_watch_its_disks():
+    disk = device("disk", "fence_sbd", devices="/dev/one")
+    site = Site(disk)
+    site.give("n1", PowerTested(disk, "n2", 1, False))
+    assert not site.barred()
+    site.give("n2", PowerTested(disk, "n2", 1, False))
+    site.run(100)
+    assert site.fence() == []
+    (done,) = site.seen(FencingDone)
+    assert not done.ok
+    assert "sbd on n2 does not watch the device's disks" in done.reason
+    site.give("n1", PowerTested(disk, "n2", 1, True))
+    assert site.barred() == [("disk", "n2")]
+    site.give("n2", PowerTested(disk, "n2", 1, True))
+    site.run(100)
+    assert site.fence() == [("disk", "off")]
