@@ -4,8 +4,9 @@
 store. As with Pacemaker, an administrator can replace `cib.xml` on a stopped node and remove `cib.xml.sig`, and the
 next start imports it. A crash never removes the signature, so an outdated copy is never mistaken for a restore.
 
-Root writes in this directory although hacluster owns it, so links are never followed and existing files are never
-opened for writing. Pacemaker's original files are kept in `cib.distrib` next to it.
+The directory is closed to hacluster while it holds the copy, so that only root can restore a configuration. hacluster
+owns the parent directory, so links are never followed and existing files are never opened for writing. Pacemaker's
+original files are kept in `cib.distrib` next to it.
 """
 
 from __future__ import annotations
@@ -50,6 +51,8 @@ def take_over(root: Path) -> bool:
     if directory.is_symlink():  # Either a custom setup or a symlink attack by hacluster.
         return False
     moving.mkdir(mode=0o700, exist_ok=True)
+    with _opened(directory) as there:
+        _restrict_to_root(there)
     _move(directory, moving)
     moving.rename(aside)
     return True
@@ -70,6 +73,9 @@ def restore_originals(root: Path) -> None:
         aside.rename(moving)
     if moving.exists():
         _move(moving, directory)
+        with _opened(directory) as there:
+            os.fchown(there, directory.parent.stat().st_uid, -1)
+            os.fchmod(there, 0o750)
         moving.rmdir()
 
 
@@ -79,6 +85,7 @@ def update_mirror(root: Path, store: Path) -> None:
     if not _is_ours(root) or not (store / DOCUMENT).exists():
         return
     with _opened(root / DIRECTORY.relative_to("/")) as there:
+        _restrict_to_root(there)
         names = set(os.listdir(there))
         if SIGNATURE not in names:
             _put(there, SIGNATURE, _SIGNED)
@@ -136,10 +143,12 @@ def _restored(root: Path, source: str, validator: Validator) -> Document | None:
         names = os.listdir(there)
         if SIGNATURE in names or DOCUMENT not in names:
             return None
+        if not _is_restricted(there):
+            raise CibError("other users than root can change its directory")
         with open(os.open(DOCUMENT, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=there), "rb") as file:
             found, bytes_max = os.fstat(file.fileno()), limits_of(os.environ).document
-            if not stat.S_ISREG(found.st_mode) or found.st_uid not in (os.geteuid(), os.fstat(there).st_uid):
-                raise CibError("expected a regular file owned by root or by the directory's owner")
+            if not stat.S_ISREG(found.st_mode):
+                raise CibError("expected a regular file")
             if found.st_size > bytes_max:
                 raise CibError(f"the file has {found.st_size} bytes, but the limit is {bytes_max}")
             content = file.read(bytes_max)
@@ -147,6 +156,17 @@ def _restored(root: Path, source: str, validator: Validator) -> Document | None:
     if errors := file_errors(document, content, validator, source):
         raise CibError("; ".join(each.sentence() for each in errors))
     return document
+
+
+def _is_restricted(there: int) -> bool:
+    found = os.fstat(there)
+    return found.st_uid == os.geteuid() and not found.st_mode & 0o077
+
+
+def _restrict_to_root(there: int) -> None:
+    if not _is_restricted(there):
+        os.fchown(there, os.geteuid(), -1)
+        os.fchmod(there, 0o700)
 
 
 def _is_ours(root: Path) -> bool:

@@ -126,6 +126,23 @@ def test_invalid_cib_is_ignored_and_preserved(machine: Machine, text: str) -> No
     assert machine.files()[REFUSED] == text.encode()
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change an owner")
+def test_hacluster_cannot_restore_a_cib_and_gets_its_directory_back(machine: Machine) -> None:
+    hacluster = 4711
+    for directory in (machine.theirs, machine.theirs.parent):
+        os.chown(directory, hacluster, -1)
+    machine.start()
+    assert (machine.theirs.stat().st_uid, machine.theirs.stat().st_mode & 0o777) == (0, 0o700)
+    os.chown(machine.theirs, hacluster, -1)  # The owner of the parent directory can replace this one.
+    machine.restore(document("forged", 9))
+    assert machine.runs() == ("now", 5)
+    machine.restore(document("saved", 9))
+    os.chown(machine.theirs / "cib.xml", hacluster, -1)  # pcs does this.
+    assert machine.runs() == ("saved", 9)
+    restore_originals(machine.root)
+    assert (machine.theirs.stat().st_uid, machine.theirs.stat().st_mode & 0o777) == (hacluster, 0o750)
+
+
 def test_symlink_from_the_directory_owner_is_not_followed(machine: Machine) -> None:
     machine.start()
     other = machine.root / "other"
