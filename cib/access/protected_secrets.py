@@ -30,7 +30,7 @@ def protected_values(document: Document, marks: Marks) -> dict[Place, str]:
     if status is None:
         return found
     if found:
-        found |= dict.fromkeys(_digests(status, _users_of(found, configuration)), MASK)
+        found |= dict.fromkeys(find_digests(status, _users_of(found, configuration)), MASK)
         found[Place(status, SECRETS_MASKED)] = "true"
     primitives = {each.get("id", ""): each for each in configuration.iter("primitive")}
     for element in status.xpath(_WITH_TEXT):
@@ -63,13 +63,14 @@ def _users_of(secrets: dict[Place, str], configuration: Element) -> set[str] | N
     return names
 
 
-def _digests(status: Element, resources: set[str] | None) -> Iterator[Place]:
+def find_digests(top: Element, resources: set[str] | None = None) -> Iterator[Place]:
+    """Yield the parameter digests in a subtree. `resources` defaults to all resources."""
     if resources is not None and not resources:
         return
-    yield from (Place(each, "value") for each in status.iter("nvpair") if each.get("name") == DIGESTS_ALL)
-    for history in status.iter("lrm_resource"):
-        if resources is None or base_name(history.get("id", "")) in resources:
-            yield from (Place(entry, name) for entry in history for name in _DIGESTS if entry.get(name))
+    yield from (Place(each, "value") for each in top.iter("nvpair") if each.get("name") == DIGESTS_ALL)
+    for entry in top.iter("lrm_rsc_op"):
+        if resources is None or _resource_of(entry) in resources:
+            yield from (Place(entry, name) for name in _DIGESTS if entry.get(name))
 
 
 def _resource_of(entry: Element) -> str:

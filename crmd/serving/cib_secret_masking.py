@@ -12,11 +12,12 @@ from msgspec.structs import replace
 
 from cib.access.acls import Subject
 from cib.access.masking import find_secrets, is_secret_for_remote, without_secrets
+from cib.access.protected_secrets import find_digests
 from cib.access.user_permission_summary import Part
 from cib.document import Document
 from cib.operations import read
 from cib.requests import Request
-from cib.tree.xml import select_marked
+from cib.tree.xml import Element, select_marked
 from crmd.messages import PrivateValues
 from ipc.access.secret_masking import MASK
 
@@ -46,7 +47,7 @@ class MaskedCib:
         if _IN_STATUS.fullmatch(query.xpath) and not self._selects_secret(query.xpath):
             return read(self.original, query, Subject.of(user))
         if self._copy is None:
-            self._copy = Document(without_secrets(self.original.root, for_remote=True))
+            self._copy = Document(_masked_copy(self.original.root))
         return read(self._copy, query, Subject.of(user))
 
     def private_values(self, reply: PrivateValues) -> PrivateValues:
@@ -59,7 +60,8 @@ class MaskedCib:
         return replace(reply, values=values, waiting=waiting)
 
     def _selects_secret(self, xpath: str) -> bool:
-        return any(find_secrets(each, for_remote=True) for each in select_marked(self.original.root, xpath))
+        selected = select_marked(self.original.root, xpath)
+        return any(any(find_digests(each)) or find_secrets(each, for_remote=True) for each in selected)
 
     def limits(self, user: str) -> bool:
         """Return True for every user, as if ACLs restricted them all.
@@ -80,3 +82,11 @@ class MaskedCib:
         """Version of the document."""
         version = self.original.version
         return (version.admin_epoch, version.epoch, version.num_updates)
+
+
+def _masked_copy(cib: Element) -> Element:
+    """Return a copy without secrets, and without the parameter digests with which a weak password could be guessed."""
+    copy = without_secrets(cib, for_remote=True)
+    for place in find_digests(copy):
+        place.write(MASK)
+    return copy

@@ -171,6 +171,16 @@ def test_password_embedded_in_a_value_is_masked(value):
     assert b"hush" not in MaskedCib(lambda: document).read(Request("query"), "")
 
 
+@pytest.mark.parametrize("xpath", ["", "/cib/status/node_state", "/cib/status/node_state/lrm/lrm_resources"])
+def test_parameter_digests_are_masked(xpath):
+    entry = '<lrm_rsc_op id="o" op-digest="c0ffee" op-restart-digest="c0ffee" op-secure-digest="c0ffee"/>'
+    history = f'<lrm><lrm_resources><lrm_resource id="db">{entry}</lrm_resource></lrm_resources></lrm>'
+    content = CIB.to_bytes().replace(b"</status>", f'<node_state id="9">{history}</node_state></status>'.encode())
+    answer = MaskedCib(lambda: Document.from_bytes(content)).read(Request("query", xpath=xpath), "")
+    assert b'op-digest="******"' in answer
+    assert b"c0ffee" not in answer
+
+
 def with_attribute(name, value="hush"):
     content = CIB.to_bytes().replace(b'name="a" value="1"', f'name="{name}" value="{value}"'.encode())
     document = Document.from_bytes(content.replace(b'id="cache"', b'id="keydb"'))
