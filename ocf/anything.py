@@ -112,8 +112,9 @@ def _leftovers(call: Call, leader: Process | None) -> list[Process]:
     owner = process_search.owner_id(call, "anything")
     found = processes.session_of(leader, lambda pid: _is_marked(call, pid)) if leader else []
     for each in process_search.entries():
+        is_marked = each.owner == owner and (_has_expected_user(call, each) or not each.is_foreign())
         if _has_launch_environment(call, each) or (
-            each.owner == owner and (each.session == each.launched_pid or _executes(each.pid, call.text("binfile")))
+            is_marked and (each.session == each.launched_pid or _executes(each.pid, call.text("binfile")))
         ):
             found.append(each.process)
     return list(dict.fromkeys(found))

@@ -5,6 +5,8 @@ The mark is the soft value of RLIMIT_LOCKS, a limit that Linux stores but does n
 across fork, exec and setuid. An environment variable would not suffice, because programs such as nginx overwrite their
 environment with a process title.
 
+Any user can set the same limit. A mark therefore does not count in the cgroup of another unit or of a login session.
+
 Running services keep their marks during an upgrade, so the format must not change. From the highest bit down, it is a
 zero, a one, a 40-bit hash of the resource's identity, and the 22-bit pid of the process that the agent launched.
 """
@@ -17,6 +19,7 @@ import resource
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, fields
+from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
 from ocf import processes
@@ -28,6 +31,8 @@ from ocf.processes import Process
 _RLIMIT_LOCKS = 10
 _LIMIT = re.compile(r"Max file locks +(\d+)")
 _PID_BITS, _HASH_BITS = 22, 40
+_UNIT = re.compile(r"(?m)^\d+:(?:name=systemd)?:(/(?:system|user)\.slice/.*)")
+_CLUSTER_UNITS = {f"/system.slice/{name}.service" for name in ("heartbeat", "pacekeeper-remoted", "pacemaker")}
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +47,12 @@ class Entry(ProcessInfo):
     @property
     def process(self) -> Process:
         return processes.identity(self)
+
+    def is_foreign(self) -> bool:
+        """Return whether another user runs the process in a systemd unit in which no agent has started it."""
+        if self.uid() in (0, os.getuid()) or not (units := set(_UNIT.findall(self.read("cgroup")))):
+            return False
+        return units.isdisjoint(_CLUSTER_UNITS | set(_UNIT.findall(Path("/proc/self/cgroup").read_text())))
 
 
 def owner_id(call: Call, agent: str) -> int:
@@ -86,7 +97,7 @@ def entries() -> list[Entry]:
 def marked(call: Call, agent: str) -> list[Entry]:
     """Return the processes that have the resource's mark, oldest first."""
     owner = owner_id(call, agent)
-    return [each for each in entries() if each.owner == owner]
+    return [each for each in entries() if each.owner == owner and not each.is_foreign()]
 
 
 def terminate(find: Callable[[], Sequence[Process]], term_s: float, kill_s: float) -> None:

@@ -209,6 +209,28 @@ def test_start_removes_an_address_that_is_neither_marked_nor_recorded(write, add
     assert (call(IPaddr2.AGENT, "start", VIP).code, addresses) == (Exit.GENERIC, [])
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can start a process as another user")
+@pytest.mark.parametrize(
+    ("cgroup", "is_ours"),
+    [
+        ("0::/user.slice/user-4711.slice/session-4711.scope", False),
+        ("0::/user.slice/user-4711.slice/user@4711.service/system.slice/heartbeat.service", False),
+        ("1:name=systemd:/system.slice/other.service\n0::/", False),
+        ("0::/system.slice/heartbeat.service", True),
+        ("0::/", True),
+    ],
+)
+def test_mark_of_another_user_counts_only_in_the_clusters_cgroup(tmp_path, monkeypatch, cgroup, is_ours):
+    own, read = Call({}, {"OCF_RESOURCE_INSTANCE": "own"}), process_search.ProcessInfo.read
+    monkeypatch.setattr(process_search.Entry, "read", lambda it, name: cgroup if name == "cgroup" else read(it, name))
+    mark = process_search.marker(own, "anything")
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, preexec_fn=mark, user=4711, start_new_session=True):
+        assert bool(process_search.marked(own, "anything")) is is_ours
+        given = {"binfile": "/bin/cat", "pidfile": str(tmp_path / "pid"), "user": "root"}
+        probe = call(anything.AGENT, "monitor", given, OCF_RESOURCE_INSTANCE="own")
+        assert probe.code == (Exit.GENERIC if is_ours else Exit.NOT_RUNNING)
+
+
 def test_mark_identifies_only_the_resources_process(tmp_path):
     own, other = (Call({}, {"OCF_RESOURCE_INSTANCE": name}) for name in ("own", "other"))
     mark = process_search.marker(own, "anything")
