@@ -49,6 +49,7 @@ def store_secrets(backend: Backend, values: Mapping[Secret, str]) -> None:
     Raises Failure if an online node cannot store them.
     """
     for secret, value in values.items():
-        if failures := store_secret(backend, secret, value).delivery.failures:
+        # The commit checks the quorum.
+        if failures := store_secret(backend, secret, value, force=True).delivery.failures:
             text = f"nothing was configured, because some nodes could not store the secret '{secret.name}'"
             raise Failure(exit_codes.CANNOT_CREATE, text, tuple(failures))

@@ -42,19 +42,19 @@ def require_primitive(backend: Backend, resource: str) -> None:
         raise ActionError(exit_codes.ERROR, f"'{resource}' is not a primitive, so it has no agent parameters")
 
 
-def store_secret(backend: Backend, secret: Secret, value: str) -> StoredSecret:
+def store_secret(backend: Backend, secret: Secret, value: str, *, force: bool) -> StoredSecret:
     """Write the secret files. The resource need not exist yet."""
     nodes = other_nodes(backend)
     is_same, exists = secret.has_value(value, nodes), os.path.exists(secret.path)
     # Even an unchanged value must replace the value of an offline node.
-    delivery = Delivery([], []) if backend.is_dry_run else secret.write(value, nodes)
+    delivery = Delivery([], []) if backend.is_dry_run else secret.write(value, nodes, force=force)
     return StoredSecret(delivery, not is_same, exists and not is_same)
 
 
 def set_secret(backend: Backend, secret: Secret, value: str, *, force: bool) -> StoredSecret:
     """Write the secret files, and make the parameter refer to them."""
     _require_own_parameter(backend, secret)
-    stored = store_secret(backend, secret, value)
+    stored = store_secret(backend, secret, value, force=force)
     if value_in_cib(backend, secret) == MARK:
         if stored.is_changed and backend.live and not backend.is_dry_run:
             _record_replacement(backend, secret, force)
@@ -89,7 +89,7 @@ def remove_secret(backend: Backend, secret: Secret, *, unstash: bool, force: boo
     if not backend.is_dry_run:
         _require_permission(secret)
     _write(backend, secret, value, force)
-    return Delivery([], []) if backend.is_dry_run else secret.remove(other_nodes(backend))
+    return Delivery([], []) if backend.is_dry_run else secret.remove(other_nodes(backend), force=force)
 
 
 def copy_secrets(backend: Backend, old: str, new: str, names: list[str]) -> list[Delivery]:
@@ -104,7 +104,8 @@ def copy_secrets(backend: Backend, old: str, new: str, names: list[str]) -> list
             remove = f"cibsecret -C delete {shlex.quote(new)} {shlex.quote(name)}"
             text = f"a different secret '{name}' is stored for '{new}': if it is no longer used, run '{remove}'"
             raise ActionError(exit_codes.EXISTS, text)
-    return [store_secret(backend, Secret(new, name), value).delivery for name, value in values.items()]
+    # No resource uses the new ID yet, and the commit checks the quorum.
+    return [store_secret(backend, Secret(new, name), value, force=True).delivery for name, value in values.items()]
 
 
 def _require_own_parameter(backend: Backend, secret: Secret) -> None:

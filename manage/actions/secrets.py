@@ -72,17 +72,17 @@ class Secret(Struct, frozen=True):
         except Failure:
             return False
 
-    def write(self, value: str, nodes: Sequence[str]) -> Delivery:
+    def write(self, value: str, nodes: Sequence[str], *, force: bool = False) -> Delivery:
         """Store the value on this node and on `nodes`."""
         content = value.encode()
         if len(content) > BYTES_MAX:
             text = f"the value of '{self.name}' has {len(content)} bytes, but a secret can have at most {BYTES_MAX}"
             raise Failure(exit_codes.DATA_ERROR, text)
-        return self._change(content, nodes)
+        return self._change(content, nodes, force)
 
-    def remove(self, nodes: Sequence[str]) -> Delivery:
+    def remove(self, nodes: Sequence[str], *, force: bool = False) -> Delivery:
         """Delete the secret from this node and from `nodes`."""
-        return self._change(None, nodes)
+        return self._change(None, nodes, force)
 
     def compare(self, nodes: Sequence[str], *, with_offline: bool = True) -> dict[str, str]:
         """Return for each node how its value differs from the local one, or "" if the values are equal."""
@@ -96,9 +96,16 @@ class Secret(Struct, frozen=True):
         found |= {node: f"could not be checked: {error}" for node, error in errors.items()}
         return {node: found[node] for node in nodes if node in found}
 
-    def _change(self, value: bytes | None, nodes: Sequence[str]) -> Delivery:
+    def _change(self, value: bytes | None, nodes: Sequence[str], force: bool) -> Delivery:
         with _converted_errors(exit_codes.ERROR if value is None else exit_codes.CANNOT_CREATE):
             _local().load()  # Reject an unprivileged user before other nodes are contacted.
+            if nodes and not force and not names_server() and _lacks_quorum():
+                text = (
+                    f"the secret '{self.name}' of '{self.resource}' was not changed, because this node has no quorum "
+                    "for configuration changes and could overwrite a newer value"
+                )
+                way = "Run the command on a node that has quorum. To override this check, use 'crm -F resource secret'."
+                raise Failure(exit_codes.QUORUM, text, (way,))
             key = (self.resource, self.name)
             _synchronise(nodes, {key})  # The new version must exceed all known ones, even if this clock is behind.
             _local().change(key, value)
@@ -124,6 +131,13 @@ def exchange_with_members(directories: NodeDirectories, timeout_s: float) -> Sec
         reply = decode(client.inspect_node(client.state().node, TOPIC, encode(SyncSecrets())).out)
         return reply if isinstance(reply, SecretsOutcome) else None
     return None
+
+
+def _lacks_quorum() -> bool:
+    """Return whether the local controller runs in a partition that may not change the configuration."""
+    with suppress(ClientError), Client.connect() as client:
+        return not client.state().config_writes
+    return False
 
 
 def _synchronise(nodes: Sequence[str], keys: set[SecretKey], *, with_offline: bool = False) -> Delivery:

@@ -112,8 +112,7 @@ def _store(session: ShellSession, of: Secret, words: list[str], *, refers: bool)
             "the value was visible in the process list and is in your shell history: to be prompted "
             f"instead, run 'crm resource secret {of.resource} set {shlex.quote(of.name)}'"
         )
-    backend = session.backend
-    stored = set_secret(backend, of, value, force=session.force) if refers else store_secret(backend, of, value)
+    stored = (set_secret if refers else store_secret)(session.backend, of, value, force=session.force)
     _report_delivery(session, of, stored)
     session.report(SecretResult("changed" if stored.is_changed else "unchanged"))
     if stored.is_replaced and not _is_applied_by_monitor(session, of):

@@ -5,7 +5,9 @@ from __future__ import annotations
 import io
 import os
 import sys
+from functools import partial
 from pathlib import Path
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -13,6 +15,8 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
+from ipc.tool_error import Failure
+from manage.actions import secrets
 from manage.actions.secrets import Secret
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.configuration.test_secret_placeholders import on_cluster
@@ -50,6 +54,20 @@ def test_a_value_is_set_and_deleted_without_the_cib_ever_having_it(cib: Path, tm
     assert not (tmp_path / "state/secrets/db/passwd").exists()
     assert "is not a primitive" in run(cib, "resource secret site set x y").err
     assert "usage: secret RSC" in run(cib, "resource secret db burn x").err
+
+
+def test_a_node_without_quorum_changes_a_secret_only_with_force(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    secret, client = Secret("db", "passwd"), MagicMock()
+    secret.write("current", [])
+    client.__enter__().state().config_writes = False
+    monkeypatch.setattr(secrets.Client, "connect", lambda: client)
+    monkeypatch.setattr(secrets, "_synchronise", lambda nodes, keys: None)
+    for change in (partial(secret.write, "isolated"), secret.remove):
+        with pytest.raises(Failure, match="this node has no quorum"):
+            change(["peer"])
+    assert secret.read() == "current"
+    secret.write("forced", ["peer"], force=True)
+    assert secret.read() == "forced"
 
 
 def test_all_nodes_get_the_value_and_are_compared(cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
