@@ -16,6 +16,7 @@ import msgspec
 
 from cib.catalogue.effective_options import EffectiveOptions
 from cib.catalogue.legacy_option_names import CLUSTER_NAMES, CLUSTER_NAMES_OF_3, fencing_parameter
+from cib.catalogue.quorum_default import effective_quorum_policy, halts_before_takeover
 from cib.document import Document
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element, elements, finder, name_of
@@ -53,7 +54,8 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     0 disables watchdog fencing. WATCHDOG_DECIDES derives the time from the node's watchdog timeout.
     """
     stonith_max_attempts: int
-    no_quorum_policy: NoQuorumPolicy
+    configured_quorum_policy: NoQuorumPolicy
+    """`no-quorum-policy`, or `stop` if it is not set. With fencing, only `quorum_policy` returns the right default."""
     cluster_recheck_interval_ms: int
     """0 means that only events trigger a scheduler run."""
     cluster_delay_ms: int
@@ -119,7 +121,7 @@ def cluster_options(document: Document, active: Collection[str] | None = None) -
         stonith_timeout_ms=options.milliseconds("fencing-timeout"),
         stonith_max_attempts=max(1, options.score("fencing-max-attempts")),
         watchdog_timeout_ms=_watchdog_timeout_ms(options),
-        no_quorum_policy=_POLICIES[options.word("no-quorum-policy")],
+        configured_quorum_policy=_POLICIES[options.word("no-quorum-policy")],
         cluster_recheck_interval_ms=options.milliseconds("cluster-recheck-interval"),
         cluster_delay_ms=options.milliseconds("cluster-delay"),
         dc_deadtime_ms=options.milliseconds("dc-deadtime"),
@@ -138,6 +140,14 @@ def cluster_options(document: Document, active: Collection[str] | None = None) -
         shutdown_lock=options.flag("shutdown-lock"),
         inputs_max=options.integer("pe-input-series-max"),
     )
+
+
+def quorum_policy(document: Document, options: ClusterOptions) -> NoQuorumPolicy:
+    """Return the effective `no-quorum-policy`. This reads the whole configuration unless the option is set."""
+    configuration, effective = document.root.find("configuration"), EffectiveOptions(options.values)
+    if configuration is None or effective.is_set("no-quorum-policy"):
+        return options.configured_quorum_policy
+    return _POLICIES[effective_quorum_policy(effective, halts_first=halts_before_takeover(configuration))]
 
 
 def _watchdog_timeout_ms(options: EffectiveOptions) -> int:

@@ -287,6 +287,7 @@ class Controller:
         waiting_for += status_warnings.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
         notices = dict.fromkeys(waiting_for, OTHER) | status_warnings.cluster_notices(
             options,
+            self._member.cib.quorum_policy(),
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),
             self._member.cib.voters,

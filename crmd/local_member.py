@@ -274,7 +274,7 @@ class LocalMember:
         - It belongs to a two-node cluster and may only be waiting for the arbiter's vote.
         """
         options, quorum = self.cib.options(), message.quorum
-        wanted = options.no_quorum_policy == "fence" and options.stonith_enabled and not options.maintenance_mode
+        wanted = self.cib.quorum_policy() == "fence" and options.stonith_enabled and not options.maintenance_mode
         if wanted and self.follower.met_quorum and message.lost and not quorum.quorate and quorum.expected > 2:
             self._outbox.put(ToHeartbeat(Reset("this node has lost quorum, and no-quorum-policy is fence")))
 
@@ -284,7 +284,7 @@ class LocalMember:
         """
         options = self.cib.options()
         self._leave_view(reason, now)
-        if options.no_quorum_policy in ("ignore", "freeze") or options.maintenance_mode:
+        if self.cib.runs_without_quorum() or options.maintenance_mode:
             return
         # Without fencing, the other nodes recover after deadtime, so resources must stop at once. With fencing, they
         # wait until this node is down, so a quick rejoin can avoid restarting everything.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.configuration import ClusterOptions
+from cib.configuration import ClusterOptions, NoQuorumPolicy
 from heartbeat.messages import BarredDevice, ClusterSettings, NodesAwaited, Quorum
 from ipc.status_notices import CIB_EDIT, STARTUP_WAIT, Notices, Topic
 from stonith.device_bars import describe_bar
@@ -15,6 +15,7 @@ PENDING_EDITS = "#cib-xml-edits"
 
 def cluster_notices(
     options: ClusterOptions,
+    quorum_policy: NoQuorumPolicy,
     cluster: ClusterSettings,
     quorum: Quorum,
     voters: tuple[str, ...],
@@ -42,7 +43,7 @@ def cluster_notices(
         add(
             "no-quorum",
             f"This partition has {quorum.votes} of {quorum.expected} votes and no quorum: "
-            f"no-quorum-policy={options.no_quorum_policy} applies.",
+            f"no-quorum-policy={quorum_policy} applies.",
         )
     if quorum.why:
         add("quorum-basis", f"{quorum.why}.")

@@ -265,6 +265,7 @@ def _partial_state(
         ),
         zone=state.zone,
         any_unfencing=state.any_unfencing,
+        halts_before_takeover=state.halts_before_takeover,
         told=state.told,
         as_run=state.as_run,
     )

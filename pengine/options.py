@@ -10,6 +10,7 @@ from collections.abc import Mapping
 import msgspec
 
 from cib.catalogue.effective_options import EffectiveOptions
+from cib.catalogue.quorum_default import effective_quorum_policy
 
 
 class Options(msgspec.Struct):
@@ -50,12 +51,12 @@ class Options(msgspec.Struct):
     health_red: int
 
 
-def options_of(values: Mapping[str, str]) -> Options:
+def options_of(values: Mapping[str, str], *, halts_before_takeover: bool = False) -> Options:
     """Return the effective options for the configured values, with defaults applied."""
     options = EffectiveOptions(values)
     fencing = options.flag("fencing-enabled")
     return Options(
-        no_quorum_policy=options.word("no-quorum-policy"),
+        no_quorum_policy=effective_quorum_policy(options, halts_first=halts_before_takeover),
         symmetric=options.flag("symmetric-cluster"),
         fencing_enabled=fencing,
         startup_fencing=fencing and options.flag("startup-fencing"),

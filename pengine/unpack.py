@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, tzinfo
 from typing import TYPE_CHECKING
 
+from cib.catalogue.quorum_default import halts_before_takeover
 from cib.document import Document
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
@@ -212,6 +213,7 @@ class DocumentReader:
         self._options: Callable[[Element], NameValueBlock] = cached_reader(changes, self._read_options)
         self._defaults: Callable[[Element], NameValueBlock] = cached_reader(changes, self._read_defaults)
         self._tags: Callable[[Element], Tags] = cached_reader(changes, _read_tags)
+        self._halts_first: Callable[[Element], bool] = cached_reader(changes, halts_before_takeover)
         self._nodes = NodeReader(changes, sets)
         self._resources = ResourceReader(changes, sets, as_run)
         self._constraints = ConstraintReader(changes, sets)
@@ -252,6 +254,7 @@ class DocumentReader:
             node_status=self._status.node_status(status) if status_of is None else status_of.node_status,
             zone=self._zone,
             any_unfencing=self._resources.any_unfencing(section, defaults),
+            halts_before_takeover=self._as_run and configuration is not None and self._halts_first(configuration),
             told=told,
             as_run=self._as_run,
         )

@@ -87,6 +87,7 @@ CLUSTER_OPTIONS = (
         "select",
         "stop",
         "Selects how a partition reacts when it loses quorum",
+        "The default is freeze instead if fencing halts a lost node before its resources start elsewhere. "
         "With fence (or suicide), each node that is cut off from the quorate partition reboots. This "
         "value acts like stop in a two-node cluster, when fencing is disabled, and when the other nodes "
         "were shut down cleanly.",

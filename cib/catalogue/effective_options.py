@@ -20,6 +20,10 @@ class EffectiveOptions:
         found = (self._values.get(each) for each in option.names)
         return next((value for value in found if value is not None), option.default)
 
+    def is_set(self, name: str) -> bool:
+        """Return whether the option is configured under any of its names."""
+        return any(each in self._values for each in OPTION_BY_NAME[name].names)
+
     def flag(self, name: str) -> bool:
         """Return the value of a boolean option."""
         return boolean_or(self.text(name), is_true(OPTION_BY_NAME[name].default))

@@ -40,6 +40,6 @@ def patching(snapshot: Snapshot, name: str) -> Patching:
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
     voters, members = tuple(each.name for each in nodes), tuple(each.name for each in nodes if each.online)
     is_quorate = snapshot.brief_status.summary.coordinator.quorate
-    needs_quorum = bool(is_quorate) and cluster_options(snapshot.reading.document).no_quorum_policy != "ignore"
+    needs_quorum = bool(is_quorate) and cluster_options(snapshot.reading.document).configured_quorum_policy != "ignore"
     facts = ClusterFacts(members, voters, needs_quorum, snapshot.evidence.quorum_rules(voters), wait_for_all=False)
     return Patching(view.name, view.state, patching_step(view), remaining_resources(view), stop_risk(facts, [name]))

@@ -170,7 +170,7 @@ class SecretReplication:
     def _may_run_resources(self) -> bool:
         """Return False for a starting node that has not yet found the partition with the current secrets."""
         state, document = self._now()
-        return state.quorate or cluster_options(document).no_quorum_policy == "ignore"
+        return state.quorate or cluster_options(document).configured_quorum_policy == "ignore"
 
     async def _joined(self) -> None:
         for _ in range(round(_JOIN_WAIT_S / _JOIN_POLL_S)):

@@ -434,7 +434,7 @@ class Coordinator:
         them running twice.
         """
         options = self._cib.options()
-        return not (self._quorum.quorate or options.stonith_enabled or options.no_quorum_policy in ("ignore", "freeze"))
+        return not (self._quorum.quorate or options.stonith_enabled or self._cib.runs_without_quorum())
 
     def advance(self, state: State, now: Milliseconds, *, emptying: bool = False) -> None:
         """Perform the DC's next step, such as completing the join or running the scheduler, if it is now possible.

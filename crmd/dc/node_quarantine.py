@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from cib.configuration import ClusterOptions
+from cib.configuration import NoQuorumPolicy
 from crmd.dc.join import JoinMember, JoinPhase
 from crmd.peer_messages import NO_TERM, JoinRequest
 from crmd.recorded.cib_view import NodeRow
 
 
-def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: ClusterOptions) -> bool:
+def waits_for_quorum(request: JoinRequest, row: NodeRow | None, policy: NoQuorumPolicy, *, fencing: bool) -> bool:
     """Return whether a member must be given no resources until its partition has quorum. `row` is the member's state in
     the CIB.
 
@@ -19,7 +19,7 @@ def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: Cluster
     before recovering resources. A resource that had moved to the node would then run twice. The risk does not apply to
     a node that already has active resources.
     """
-    if request.met_quorum or options.no_quorum_policy != "freeze" or not options.stonith_enabled:
+    if request.met_quorum or policy != "freeze" or not fencing:
         return False
     return not request.table.active_order if request.table is not None else row is not None and row.pending
 

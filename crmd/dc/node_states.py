@@ -345,7 +345,9 @@ class NodeRegister:
         name = entry.member.name
         if self._resets.under_way(name):
             requests = self._hold_back(name, idle=runs_nothing(request, row))
-        elif not quorum.quorate and waits_for_quorum(request, row, self._cib.options()):
+        elif not quorum.quorate and waits_for_quorum(
+            request, row, self._cib.quorum_policy(), fencing=self._cib.options().stonith_enabled
+        ):
             requests = self._cib.member_waits(name)
         else:
             requests = self._cib.member_joined(name)

@@ -97,7 +97,7 @@ class ProbeRetries:
             end = lease_end(dict(ticket.items()))
             if not is_true(ticket.get("granted")) or (end is not None and end <= self._cib.wall):
                 return True
-        return not is_true(root.get("have-quorum")) and self._cib.options().no_quorum_policy != "ignore"
+        return not is_true(root.get("have-quorum")) and self._cib.options().configured_quorum_policy != "ignore"
 
     def after_result(self, node: str, result: Finished, now: Milliseconds) -> Operation | None:
         """Take note of a recorded result, and return the probe to run next, if any."""

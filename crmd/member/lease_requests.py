@@ -96,7 +96,7 @@ class LeaseRequests:
         lost_at = membership.absent_since(target, now)
         peer = self._needs(self._me)
         command_ms = peer.window_ms + peer.gap_ms
-        if membership.quorum.undisputed and self._cib.options().no_quorum_policy != "ignore":
+        if membership.quorum.undisputed and self._cib.options().configured_quorum_policy != "ignore":
             # Until the peer has renewed the lease, a command from an earlier partition may still take effect.
             is_renewed = lease.is_renewed if lease is not None else not membership.last_seen(target)
             # A late vote may come from a peer that has fired, and has then freed it in a view that this node missed.

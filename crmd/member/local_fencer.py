@@ -190,7 +190,7 @@ class LocalFencer:
 
     def quorum_lost(self, now: Milliseconds) -> None:
         """Withdraw the fencing of lost nodes, unless this node may fence without quorum."""
-        if self.resets and self._cib.options().no_quorum_policy != "ignore":
+        if self.resets and self._cib.options().configured_quorum_policy != "ignore":
             self._dispatch(QuorumLost(), now)
 
     @property

@@ -461,7 +461,7 @@ class Connections:
         options = self._cib.options()
         in_maintenance = state_of(self._cib, connection.operation.resource).in_maintenance
         lease = 0 if options.stonith_enabled or in_maintenance else lease_ms(self._membership.settings.deadtime_ms)
-        renews = self._membership.quorum.quorate or options.no_quorum_policy in ("ignore", "freeze")
+        renews = self._membership.quorum.quorate or self._cib.runs_without_quorum()
         return Beat(self._standing(), self._silence_ms, lease, renews, in_maintenance)
 
     def _standing(self) -> Standing:

@@ -17,11 +17,13 @@ from cib.catalogue.supported_resource_classes import VERSION_ENDING
 from cib.configuration import (
     ClusterOptions,
     ConfiguredRemote,
+    NoQuorumPolicy,
     attribute_places,
     bundle_nodes,
     cluster_options,
     node_name,
     nodes,
+    quorum_policy,
     remote_nodes,
     voters,
 )
@@ -125,6 +127,7 @@ class CibView:
         self._options_text = b""
         self._active_sets: tuple[str, ...] = ()
         self._rules: PropertyRules | None = None
+        self._quorum_policy: tuple[tuple[PropertyRules, ClusterOptions], NoQuorumPolicy] | None = None
         self._remotes: tuple[Document, ConfigurationVersion, dict[str, ConfiguredRemote]] | None = None
 
     # reading
@@ -148,6 +151,17 @@ class CibView:
         if self._options is None or active != self._active_sets:
             self._options, self._active_sets = cluster_options(self.document, active), active
         return self._options
+
+    def quorum_policy(self) -> NoQuorumPolicy:
+        """Return the effective `no-quorum-policy`. The result is cached until the configuration changes."""
+        key = self.property_rules(), self.options()
+        if self._quorum_policy is None or self._quorum_policy[0] != key:
+            self._quorum_policy = key, quorum_policy(self.document, key[1])
+        return self._quorum_policy[1]
+
+    def runs_without_quorum(self) -> bool:
+        """Return whether a partition without quorum keeps its resources running."""
+        return self.quorum_policy() in ("ignore", "freeze")
 
     def property_rules(self) -> PropertyRules:
         """Return the rules of the cluster property sets. The result is cached until the configuration changes."""

@@ -38,7 +38,7 @@ def gather(client: Client) -> ClusterFacts:
     with suppress(ClientError):  # quorum can be checked without them
         trials = member_trials(client)
     state, document = client.state(), LiveBackend(client=client).parsed()
-    needs_quorum = state.quorate and cluster_options(document).no_quorum_policy != "ignore"
+    needs_quorum = state.quorate and cluster_options(document).configured_quorum_policy != "ignore"
     facts = ClusterFacts(state.members, voters(document), needs_quorum, Votes(), False, bool(state.node_ids), trials)
     if not facts.on_corosync:
         config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", state.node).config

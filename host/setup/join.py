@@ -111,7 +111,7 @@ def _warn_about_ignored_quorum(context: ProcedureContext) -> None:
         if cluster_options(context.backend.parsed()).values.get("no-quorum-policy") == "ignore":
             context.warning(
                 "no-quorum-policy=ignore lets every network partition run resources, and two nodes do not need it: "
-                "run 'crm configure property no-quorum-policy=stop'"
+                "run 'crm_attribute --name no-quorum-policy --delete'"
             )
 
 

@@ -134,7 +134,7 @@ def set_up(context: ProcedureContext, wanted: Filesystem) -> None:
         return
     check(context, wanted)
     require_approval(context, f"All data on {disks} will be lost. Continue?", f"{disks} was not formatted")
-    if cluster_options(context.backend.parsed()).no_quorum_policy in ("stop", "ignore", "demote"):
+    if cluster_options(context.backend.parsed()).configured_quorum_policy in ("stop", "ignore", "demote"):
         context.info("setting no-quorum-policy=freeze, because a node cannot unmount the filesystem without quorum")
         set_property(context.backend, "no-quorum-policy", "freeze")
     daemons = [_provide_daemon(context, wanted, "dlm-controld-ra", "ocf:pacemaker:controld", [])]

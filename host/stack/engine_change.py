@@ -161,7 +161,7 @@ def _general_obstacles(document: Document, members: Sequence[Member]) -> Iterato
         yield Finding(
             "a node that is isolated during the change would fence itself", "temporarily set fencing-watchdog-timeout=0"
         )
-    if options.no_quorum_policy == "fence":
+    if options.configured_quorum_policy == "fence":
         yield Finding(
             "a node that loses quorum during the change would fence itself", "temporarily set no-quorum-policy=stop"
         )

@@ -68,8 +68,8 @@ class ClusterModel:
         scenario, source = scenario_of(request, members, counts_on_watchdogs=bool(self.options.watchdog_timeout_ms))
         self.remotes = configuration.remote_nodes(document)
         self.scenario = replace(
-            scenario, fencing=self.options.stonith_enabled, no_quorum_policy=self.options.no_quorum_policy,
-            remotes=tuple(self.remotes),
+            scenario, fencing=self.options.stonith_enabled, remotes=tuple(self.remotes),
+            no_quorum_policy=configuration.quorum_policy(document, self.options),
         )  # fmt: skip
         for name in scenario.nodes:
             _node(root, name, "member")

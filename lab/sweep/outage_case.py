@@ -11,6 +11,7 @@ from lab.simulator.faults.fence_races import fence_each_node
 from lab.simulator.inspection import MachineView, ProcessView
 from lab.simulator.observer import Observer
 from lab.simulator.race_scenario import REBOOT_MS
+from lab.simulator.scenario import SBD
 from lab.sweep.oracle import Harm
 from lab.sweep.outage_faults import PAUSE_BETWEEN_MS, Outage
 from lab.sweep.outage_setups import OutageSetup
@@ -178,9 +179,8 @@ class OutageCase(Observer):
             self.report(Harm.REPEATED_RESET, text)
         if outage.spares_active and self.setup.kind in ("pair", "pair-dc") and resets[self.setup.active]:
             self.report(Harm.WRONG_SURVIVOR, text)
-        if resets and (
-            is_tolerated or outage.breaks_service or (outage.hides_bmcs and self.setup.is_power_fenced_pair)
-        ):
+        is_tolerated = is_tolerated or (outage.hides_bmcs and self.setup.kind != SBD)
+        if resets and (is_tolerated or outage.breaks_service):
             self.report(Harm.NEEDLESS_FENCING, text)
         if self._stops and is_tolerated and not outage.breaks_service:
             self.report(Harm.NEEDLESS_STOP, self._stops[0])

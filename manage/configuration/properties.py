@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.catalogue.cluster_options import OPTION_BY_NAME
-from cib.configuration import cluster_options
+from cib.configuration import cluster_options, quorum_policy
 from cib.tree.nvpairs import BOOTSTRAP_OPTIONS, values_of
 from cib.tree.xml import Element
 from manage.configuration.property_synonyms import property_names
@@ -18,7 +18,10 @@ def property_value(copy: WorkingCopy, name: str) -> str | None:
 
     If the property is not set, return its default, or None if the property is unknown.
     """
-    values = configured_properties(copy.root) | cluster_options(copy.document).values
+    options = cluster_options(copy.document)
+    values = configured_properties(copy.root) | options.values
+    if name == "no-quorum-policy" and name not in values:
+        return quorum_policy(copy.document, options)
     return next((values[each] for each in property_names(name) if each in values), PROPERTY_DEFAULTS.get(name))
 
 

@@ -254,6 +254,8 @@ class ClusterState(msgspec.Struct):
     """The time zone for dates that have no UTC offset."""
     any_unfencing: bool = False
     """Whether any resource requires or provides unfencing."""
+    halts_before_takeover: bool = False
+    """Whether the fence devices allow `no-quorum-policy` to default to `freeze`."""
     told: tuple[str, ...] = ()
     """Warnings about settings that were dropped when the configuration was converted to the current schema."""
     as_run: bool = False

@@ -31,6 +31,7 @@ def same_global_inputs(last: ClusterState, state: ClusterState) -> bool:
         and last.operation_defaults is state.operation_defaults
         and last.zone is state.zone
         and last.any_unfencing == state.any_unfencing
+        and last.halts_before_takeover == state.halts_before_takeover
         and len(last.node_status) == len(state.node_status)
         and all(last.attributes.get(name) == state.attributes.get(name) for name in ("have-quorum", "no-quorum-panic"))
     )

@@ -173,6 +173,7 @@ class _Simulator:
             node_status=tuple([self._status_of(position) for position in range(len(self._status))]),
             zone=old.zone,
             any_unfencing=old.any_unfencing,
+            halts_before_takeover=old.halts_before_takeover,
             as_run=old.as_run,
         )
 

@@ -77,7 +77,7 @@ def blocked_in(cluster: Cluster) -> frozenset[str]:
 
 def _read_options(cluster: Cluster) -> None:
     state = cluster.state
-    options = options_of(evaluate(state.options, cluster.context))
+    options = options_of(evaluate(state.options, cluster.context), halts_before_takeover=state.halts_before_takeover)
     cluster.options = options
     cluster.quorate = is_true(state.attributes.get("have-quorum"))
     cluster.unfencing = state.any_unfencing

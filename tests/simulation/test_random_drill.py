@@ -287,7 +287,7 @@ def on_corosync(quorum):
         (DEVICE + WEB.replace("\n", " op stop on-fail=ignore"), {}, "twice", "its stop failed"),
         (DEVICE + WEB + "location pin web -inf: n2", {}, "down", "pin forbids n2"),
         (DEVICE.replace("\n", " pcmk_host_list=n2\n") + WEB + "location at web 9: n1", {}, "down", "n1 cannot be"),
-        (DEVICE + WEB, on_corosync(""), "down", "quorum"),
+        (DEVICE + WEB + "location at web 9: n1", on_corosync(""), "down", "quorum"),
         (DEVICE + "primitive web ocf:pacekeeper:Dummy", {}, "unnoticed", "no monitor"),
         (DEVICE + FILES + "colocation with inf: db fs", {}, "order", "before fs is started"),
         (DEVICE + FILES + "group g db fs", {}, "order", "before fs is started"),

@@ -209,7 +209,7 @@ class RemoteNodes:
         elsewhere, it must connect to the node, fence it, or wait until the node has stopped its own resources (lease
         expiry). With fencing, the members' own stops can wait too, because that partition fences the members first.
         """
-        must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
+        must_stop = not quorate and not self._cib.runs_without_quorum()
         if must_stop != self._must_stop:
             self._must_stop = must_stop
             # Without fencing, the quorate partition schedules nothing until stop-grace has expired.

@@ -28,16 +28,17 @@ def test_switch_outage_that_hides_the_bmcs_resets_no_node_of_a_pair(ipmi_cluster
 
 
 @pytest.mark.both_engines
-def test_switch_outage_resets_none_of_three_nodes(ipmi_cluster):
+def test_switch_outage_stops_and_resets_nothing_on_three_nodes(ipmi_cluster):
     cluster = ipmi_cluster(3)
     with cluster.lab.switch_outage():
-        cluster.lab.wait_for("db has stopped without quorum", lambda: not cluster.db_nodes())
+        cluster.wait_until_peer_is_lost()
+        time.sleep(5)
         cluster.lab["node3"].unplug()
     time.sleep(1)  # The ports of a switch do not return at the same moment.
     cluster.lab["node3"].plug()
     cluster.wait_for_outcome()
     assert cluster.power_commands() == {}
-    assert len(cluster.db_nodes()) == 1
+    assert (cluster.db_nodes(), cluster.db_starts()) == ([ACTIVE], 1)
 
 
 @pytest.mark.both_engines

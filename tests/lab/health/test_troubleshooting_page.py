@@ -88,5 +88,5 @@ def recover(site: PlainSite) -> None:
     site.wait_running_on("db", "n1")
     site.do("heartbeat start", "n2")
     site.says("crm_mon -1", "partition with quorum", "Online: [ n1 n2 ]")
-    site.do(block("troubleshooting.md", "Restore the policy").text)
-    assert "no-quorum-policy=stop" in site.transcript("crm configure show")
+    site.do(block("troubleshooting.md", "Restore the default policy").text)
+    assert "no-quorum-policy" not in site.transcript("crm configure show")

@@ -110,7 +110,7 @@ class Pair:
             time.sleep(QUIET_S)
             self.serves("node1", BOTH)
             assert (self.fenced, self.writes("node1"), self.writes("node2")) == ([], True, True)
-        elif outcome == "all resources stop":
+        elif outcome == "no quorum":
             for name in (name for name in BOTH if self.lab[name].is_on):
                 self.stands_back(name)
             assert self.fenced == []

@@ -1,7 +1,5 @@
 """A node that starts in a partition without quorum gets no resources, because the majority considers it down."""
 
-from cib.configuration import ClusterOptions, cluster_options
-from cib.document import Document
 from cib.replication.version_history import start
 from cib.typed_views.status_view import node_states
 from cib.values.version import CibVersion
@@ -12,14 +10,6 @@ from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import ResourceTable
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 
-
-def options(policy: str, *, stonith: bool) -> ClusterOptions:
-    return cluster_options(
-        Document.from_bytes(cib(stonith=stonith, options=option("no-quorum-policy", policy)).encode())
-    )
-
-
-FREEZE = options("freeze", stonith=True)
 PENDING = NodeRow("n5", 1, 1, expected_member=False, pending=True)
 
 
@@ -30,22 +20,22 @@ def request(*active: str, met_quorum: bool = False, table: bool = True) -> JoinR
 
 
 def test_node_that_never_had_quorum_is_not_admitted() -> None:
-    assert waits_for_quorum(request(), None, FREEZE)
-    assert not waits_for_quorum(request(met_quorum=True), None, FREEZE)
+    assert waits_for_quorum(request(), None, "freeze", fencing=True)
+    assert not waits_for_quorum(request(met_quorum=True), None, "freeze", fencing=True)
 
 
 def test_restarted_controller_with_active_resources_is_admitted() -> None:
-    assert not waits_for_quorum(request("db"), None, FREEZE)
+    assert not waits_for_quorum(request("db"), None, "freeze", fencing=True)
 
 
 def test_waiting_node_is_not_admitted_while_its_state_is_unchanged() -> None:
-    assert waits_for_quorum(request(table=False), PENDING, FREEZE)
-    assert not waits_for_quorum(request(table=False), None, FREEZE)
+    assert waits_for_quorum(request(table=False), PENDING, "freeze", fencing=True)
+    assert not waits_for_quorum(request(table=False), None, "freeze", fencing=True)
 
 
 def test_all_nodes_are_admitted_if_fencing_is_disabled_or_quorum_is_ignored() -> None:
-    assert not waits_for_quorum(request(), None, options("freeze", stonith=False))
-    assert not waits_for_quorum(request(), None, options("ignore", stonith=True))
+    assert not waits_for_quorum(request(), None, "freeze", fencing=False)
+    assert not waits_for_quorum(request(), None, "ignore", fencing=True)
 
 
 def joins(cluster: Stage, witness: str) -> dict[str, str]:

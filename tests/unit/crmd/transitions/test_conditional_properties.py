@@ -68,7 +68,7 @@ def test_window_ends_without_quorum():
     cluster.install(last, lost=others)
     for policy, nodes in (("freeze", [last]), ("stop", [])):
         cluster.run(17_000)
-        assert cluster_options(cluster.controller(last).document).no_quorum_policy == policy
+        assert cluster_options(cluster.controller(last).document).configured_quorum_policy == policy
         assert cluster.where("a") == nodes
 
 
@@ -79,6 +79,6 @@ def test_controller_uses_its_own_clock_and_zone_under_a_dc_that_records_nothing(
     document.root.set("dc-uuid", "another-dc")
     view = CibView(SimpleNamespace(document=document), timezone(timedelta(hours=1)))
     view.wall = wall(cluster)
-    assert view.options().no_quorum_policy == "stop"
+    assert view.options().configured_quorum_policy == "stop"
     view.wall -= 3600
-    assert view.options().no_quorum_policy == "ignore"
+    assert view.options().configured_quorum_policy == "ignore"
