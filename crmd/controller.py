@@ -395,8 +395,9 @@ class Controller:
                     dc.quorum_changed(quorum, self.state, now)
             case PeerProcess(node, peer_state):
                 member.peer(node, peer_state, self.state, now)
-            case NodesEmptying(nodes, stop_failed):
+            case NodesEmptying(nodes, stop_failed, drained):
                 member.membership.draining, member.membership.stop_failed = nodes, stop_failed
+                member.membership.drained = drained
                 if dc is not None:
                     dc.on_nodes_draining(nodes, now)
             case MembersSilent(silent):

@@ -36,6 +36,7 @@ from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.ha_cf_rollout import FILES_TIMER
 from crmd.dc.hold_records import InheritedHolders
 from crmd.dc.join import JOIN_TIMER, Join
+from crmd.dc.lost_node_stops import STOPS_TIMER
 from crmd.dc.node_admission import GATE_TIMER
 from crmd.dc.operations_of_previous_dc import FOREIGN_TIMER
 from crmd.dc.outbox import (
@@ -150,7 +151,7 @@ class DcTerm:
             restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
         number = self._before.last_transition
-        execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join)
+        execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join, self._membership)
         follower = self._member.follower
         return Coordinator(
             outbox, term, me, settings, cib, execution, join, resets, follower.private, follower.attribute_changes,
@@ -249,9 +250,9 @@ class DcTerm:
             case Write(purpose, requests, force):
                 dc.write_begins(purpose)
                 self._member.local_replica.write(DcWrite(dc.term, purpose), requests, now, force=force)
-            case AskSchedule(request, busy):
+            case AskSchedule(request, busy, lost):
                 point = self._member.local_replica.point
-                self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
+                self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy, lost))
             case FenceTarget():
                 self._fence(dc, effect, now)
             case FenceForTool():
@@ -448,7 +449,7 @@ class DcTerm:
             dc.retry()
         elif kind == WITHHELD_TIMER:
             dc.retry_withheld(now)
-        elif kind == DEFERRED_PROBE_TIMER:
+        elif kind in (DEFERRED_PROBE_TIMER, STOPS_TIMER):
             dc.execution.request_scheduler_run(now)
         elif kind == ARRIVED_TIMER:
             dc.execution.results.process_batch(now)

@@ -207,7 +207,7 @@ class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
 
     `at` is the Unix time for evaluating rules. `version` and `configuration` are the CIB's version and digest, with
     which the scheduler verifies its own copy. `busy` lists the resources with unfinished actions. The scheduler omits
-    all actions that depend on them.
+    all actions that depend on them. `lost` lists the resources on lost nodes whose stop times are needed.
     """
 
     request: int
@@ -215,6 +215,7 @@ class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
     version: tuple[int, int, int]
     configuration: str
     busy: tuple[Busy, ...] = ()
+    lost: tuple[Busy, ...] = ()
 
 
 class ToClient(msgspec.Struct, frozen=True, tag=True):

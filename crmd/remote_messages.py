@@ -16,7 +16,7 @@ SILENCE_MIN_MS = 2000
 """The minimum link timeout. Controllers lack real-time priority, so they need more than a short deadtime."""
 _TAKEOVER_MS = 6000
 _OWN_STOP_MS = 20_000
-"""Without fencing, the time allowed for a remote node to stop its resources, unless `stop-grace` is longer."""
+"""Without fencing, the minimum time allowed for a remote node to stop its resources."""
 REPLACED_MS = 10_000
 """The time after which the supervisor kills a hung controller."""
 START_GUARDS = "start-guards"
@@ -46,9 +46,9 @@ def lease_ms(deadtime_ms: int) -> int:
     return max(silence_ms(deadtime_ms), REPLACED_MS) + takeover_ms(deadtime_ms)
 
 
-def emptied_ms(deadtime_ms: int, stop_grace_ms: int) -> int:
+def emptied_ms(deadtime_ms: int, stop_ms: int) -> int:
     """Return how long after losing its connection an unfenced remote node is assumed to have stopped its resources."""
-    return silence_ms(deadtime_ms) + lease_ms(deadtime_ms) + max(stop_grace_ms, _OWN_STOP_MS)
+    return silence_ms(deadtime_ms) + lease_ms(deadtime_ms) + max(stop_ms, _OWN_STOP_MS)
 
 
 class Rank(IntEnum):

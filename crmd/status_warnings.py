@@ -54,13 +54,6 @@ def cluster_notices(
             + (f", plus {cluster.stop_grace_ms} ms of stop-grace" if cluster.stop_grace_ms else "")
             + ". If the node is still alive, its resources run twice (split brain), which can destroy shared data.",
         )
-        if not cluster.stop_grace_ms:
-            add(
-                "no-stop-grace",
-                "A node that is paused or isolated for longer than deadtime keeps running its resources "
-                "until it detects this. Set 'stop-grace' in ha.cf to delay the failover. Only fencing "
-                "reliably prevents split brain.",
-            )
         if votes == 2 and not cluster.arbiter:
             add(
                 "two-nodes-unfenced",
@@ -101,7 +94,7 @@ def edit_notices(nodes: Iterable[str]) -> Notices:
 def failed_stops(nodes: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
     """Return a warning for each lost node that could not stop its resources and will not be fenced."""
     return tuple(
-        f"Resources may be running twice: heartbeat died on {node}, and not all resources there could be stopped. "
+        f"Failover is blocked: heartbeat died on {node}, and not all resources there could be stopped. "
         f"Stop them by hand or power off {node}, then run 'stonith_admin --confirm={node}'."
         for node in nodes
         if not fencing

@@ -111,6 +111,15 @@ class ClusterSettings(msgspec.Struct, frozen=True):
     """The (name, Corosync ID) pair of each node. Empty with the native stack."""
     initdead_ms: int = 0
     """How long after its start a node waits for the nodes that it has never seen."""
+    waits_for_stops: bool = False
+    """Whether a lost node also gets the stop timeouts of its resources, because ha.cf does not set `stop-grace`."""
+
+    def stop_wait_ms(self, stop_ms: int) -> int:
+        """Return how long after its loss a member has completed stops that need `stop_ms`.
+
+        The member may detect the loss later than the other nodes do.
+        """
+        return max(self.stop_grace_ms, self.deadtime_ms) + stop_ms if stop_ms else 0
 
 
 # heartbeat -> crmd
@@ -249,6 +258,8 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
     nodes: tuple[str, ...]
     stop_failed: tuple[str, ...] = ()
     """Lost nodes that reported that they could not stop all their resources."""
+    drained: tuple[str, ...] = ()
+    """Lost nodes that reported that they have stopped all their resources."""
 
 
 class MembersSilent(msgspec.Struct, frozen=True, tag=True):

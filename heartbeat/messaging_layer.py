@@ -517,7 +517,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if (silent := self._silent_members(now)) != self._silent_reported:
             self._silent_reported = silent
             effects.append(ToController(MembersSilent(silent)))
-        draining = NodesEmptying(self._draining.nodes, self._draining.stop_failed(self._departed.known_down(self.view)))
+        stop_failed = self._draining.stop_failed(self._departed.known_down(self.view))
+        draining = NodesEmptying(self._draining.nodes, stop_failed, self._draining.drained)
         if draining != self._draining_reported:
             self._draining_reported = draining
             effects.append(ToController(draining))

@@ -136,3 +136,5 @@ class Graph(msgspec.Struct, array_like=True):
     suspended: Suspended = Suspended()
     blocked: frozenset[str] = frozenset()
     """The IDs of the primitives that a failure has blocked, as with `on-fail=block`."""
+    stop_times: dict[str, dict[str, int]] = {}
+    """By node and resource, the milliseconds that a lost node may need for a stop. See `wire.Schedule.lost`."""

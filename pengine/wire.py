@@ -43,7 +43,8 @@ class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
     CIB is older, or has the same configuration version but different content.
 
     `busy` lists the operations that are still in progress. Actions that must wait for them are left out of the
-    transition (see `pengine.in_flight_action_filter`).
+    transition (see `pengine.in_flight_action_filter`). `lost` lists the resources on lost nodes for which the
+    controller needs `Graph.stop_times`.
     """
 
     request: int
@@ -51,6 +52,7 @@ class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
     version: tuple[int, int, int] = (0, 0, 0)
     configuration: str = ""
     busy: tuple[Busy, ...] = ()
+    lost: tuple[Busy, ...] = ()
 
 
 class Outcome(msgspec.Struct, frozen=True, tag="outcome"):

@@ -24,6 +24,7 @@ from pengine.causes.scheduler_input_history import Timeline
 from pengine.explain.service_availability import services
 from pengine.in_flight_action_filter import without_in_flight_conflicts
 from pengine.incremental_scheduler import IncrementalScheduler
+from pengine.isolated_stops import stop_times
 from pengine.scheduler import finish
 from pengine.status.cluster import blocked_in, read_cluster, suspended_in
 from pengine.transition.fencing import with_holds
@@ -167,6 +168,10 @@ class Worker:
         graph = with_migration_sources(with_possible_arrivals(graph, outcome.cluster), outcome.cluster)
         graph = with_unprobed_hosts(with_resolving_actions(graph, outcome.cluster), outcome.cluster)
         graph = with_holds(graph, outcome.cluster)
+        for node in dict.fromkeys(each.node for each in request.lost):
+            resources = [each.resource for each in request.lost if each.node == node]
+            times = stop_times(self._document.state(), request.now, node, resources)
+            graph = msgspec.structs.replace(graph, stop_times=graph.stop_times | {node: times})
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans), outcome.cluster.topics)
 
     def _report_services(self, now: int) -> wire.Seen:

@@ -210,7 +210,7 @@ class SchedulerProcess:
 
     def _send_schedule(self, wanted: ToPolicyEngine) -> None:
         self._bring_up_to_date()
-        self._send(Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy))
+        self._send(Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy, wanted.lost))
 
     def _send(self, *messages: WorkerRequest) -> None:
         assert self._process is not None

@@ -29,6 +29,7 @@ from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.hold_records import HoldRecords
 from crmd.dc.in_flight_load import Load
 from crmd.dc.join import Join
+from crmd.dc.lost_node_stops import LostNodeStops
 from crmd.dc.operations_of_previous_dc import InheritedOperations
 from crmd.dc.outbox import ActionWritten, ClaimsSaved, ClaimsWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import InFlightOperation, under_way_since
@@ -45,6 +46,7 @@ from crmd.dc.start_states import StartStates
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
 from crmd.dc.transition_backoff import Repetition
 from crmd.dc.transition_log import action_fields, loop_notices, transition_ended
+from crmd.member.membership import KnownMembership
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
     CancelOrder,
@@ -109,6 +111,7 @@ class Execution:
         first_transition: int,
         resets: ClusterFencingStatus,
         join: Join,
+        membership: KnownMembership,
     ) -> None:
         self.ledger = ledger = Ledger(cib)
         self.routes = routes = Routes(outbox, cib, join, ledger)
@@ -146,13 +149,14 @@ class Execution:
         self._join = join
         self.start_states = StartStates(outbox, cib, routes)
         self._gate = Gate(ledger, cib, routes.accepts_requests)
-        self.claims = ClaimUpkeep(outbox, me, cib, join, routes, ledger)
+        self.lost_stops = LostNodeStops(outbox, cib, membership, routes, ledger)
+        self.claims = ClaimUpkeep(outbox, me, cib, join, routes, ledger, self.lost_stops)
         self.holds = HoldRecords(outbox, cib, join, routes, ledger, self.claims)
         self._reviewed_wait = 0
         """The last transition that was checked for a follow-up while only its fencing remained."""
         self.reprobing = Reprobing(outbox, cib, routes, ledger, self.claims, self.stamp)
         self.probe_retries = ProbeRetries(outbox, cib, ledger, self.reprobing)
-        self.blocked = BlockedActions(outbox, cib, routes, ledger, self.reprobing)
+        self.blocked = BlockedActions(outbox, cib, routes, ledger, self.reprobing, self.lost_stops)
         self._replan = ""
         """The reason why the results that are being written must abort the transition, if any."""
 

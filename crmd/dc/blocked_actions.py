@@ -10,6 +10,7 @@ from cib.requests import Request
 from cib.typed_views.claims import LEFT, Claim, ClaimKey
 from cib.values.attribute_names import base_name
 from crmd.claims.ledger import Ledger
+from crmd.dc.lost_node_stops import LostNodeStops
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote.action_routing import Routes
 from crmd.dc.reprobing import Reprobing
@@ -24,7 +25,10 @@ from pengine.graph import Action
 class BlockedActions:
     """The claims that still blocked actions when the last transition ended."""
 
-    def __init__(self, outbox: DcOutbox, cib: CibView, routes: Routes, ledger: Ledger, reprobing: Reprobing) -> None:
+    def __init__(
+        self, outbox: DcOutbox, cib: CibView, routes: Routes, ledger: Ledger, reprobing: Reprobing, stops: LostNodeStops
+    ) -> None:
+        self._stops = stops
         self._outbox = outbox
         self._cib = cib
         self._routes = routes
@@ -36,6 +40,8 @@ class BlockedActions:
         """Unlike `_probed`, this outlasts the transition in which the repeated probe fails and nothing is blocked."""
         self.claims: set[ClaimKey] = set()
         self.notices: Notices = {}
+        self.awaits_stops = False
+        """Whether an action waits for a lost node's stop timeouts, and so will run without an administrator."""
 
     def resolve(self, blocked: Iterable[tuple[Action, ClaimKey]], *, is_busy: bool) -> bool:
         """Request the probes that can release the blocking claims, and return whether the scheduler must run again.
@@ -58,6 +64,7 @@ class BlockedActions:
             elif not (is_reachable and is_busy):
                 waiting.setdefault(claim.node, []).append((base_name(name), claim))
         self._probed &= self.claims
+        self.awaits_stops = any(self._stops.wait_s(claim) for found in waiting.values() for _, claim in found)
         known, self.notices = self.notices, dict(self._notice(node, found) for node, found in waiting.items())
         for (text, topic), node in zip(self.notices.items(), waiting, strict=True):
             if text not in known:
@@ -105,7 +112,9 @@ class BlockedActions:
         active = f"{', '.join(claimed)} on {node}"
         text = f"{', '.join(blocked)} cannot be started or promoted because {active} may still be active."
         if found[0][1].saved == LEFT and node in self._cib.node_names():
-            text += " Resources were left running there when the cluster software was stopped."
+            text += " The cluster software there was stopped or lost while resources were running."
+        if wait_s := max(self._stops.wait_s(claim) for _, claim in found):
+            text += f" Without fencing, the cluster gives {node} {wait_s} s from its loss to stop them."
         return f"{text} {self._remedy(node, claimed)}", Topic(CLAIM, blocked)
 
     def _remedy(self, node: str, claimed: Collection[str]) -> str:

@@ -16,6 +16,7 @@ from crmd.claims import storage
 from crmd.claims.identity import with_unknown_parameters
 from crmd.claims.ledger import Ledger
 from crmd.dc.join import Join
+from crmd.dc.lost_node_stops import LostNodeStops
 from crmd.dc.outbox import ClaimsSaved, ClaimsWritten, DcOutbox, Upkeep
 from crmd.dc.remote.action_routing import Routes
 from crmd.peer_messages import Order
@@ -29,7 +30,10 @@ from pengine.graph import Suspended
 class ClaimUpkeep:
     """Keeps the stored copies of the ledger equal to the DC's copy."""
 
-    def __init__(self, outbox: DcOutbox, me: str, cib: CibView, join: Join, routes: Routes, ledger: Ledger) -> None:
+    def __init__(
+        self, outbox: DcOutbox, me: str, cib: CibView, join: Join, routes: Routes, ledger: Ledger, stops: LostNodeStops
+    ) -> None:
+        self._stops = stops
         self._outbox = outbox
         self._me = me
         self._cib = cib
@@ -150,10 +154,20 @@ class ClaimUpkeep:
                 ledger.put(replace(claim, saved=LEFT))
             elif claim.launcher or claim.saved == LEFT:
                 continue
-            elif has_left or is_assumed_down:
+            elif has_left:
                 ledger.release(claim.key)
+            elif is_assumed_down and self._may_keep_running(claim):
+                ledger.put(replace(claim, saved=LEFT))
+            elif is_assumed_down:
+                if not self._stops.keeps(claim):
+                    ledger.release(claim.key)
             elif is_deleted:
                 ledger.put(replace(claim, saved=UNREACHABLE))
+
+    def _may_keep_running(self, claim: Claim) -> bool:
+        """Return whether a lost member is known not to stop a resource, because it is unmanaged or a stop failed."""
+        is_suspended = claim.node in self.suspended.nodes or claim.primitive in self.suspended.resources
+        return self._stops.has_failed(claim.node) or (is_suspended and not self._stops.is_drained(claim.node))
 
     def _placeholders(self) -> list[Request]:
         cib, ledger = self._cib, self._ledger

@@ -580,6 +580,7 @@ class Coordinator:
         if self.register.restore_erased(self._left):
             return
         self.execution.probe_retries.review(now)
+        self.execution.lost_stops.review(now)
         if self.execution.claims.review(self._left, may_write_configuration=self._quorum.config_writes):
             return
         if self.execution.reprobing.erase_due(self.execution.busy_resources or ()):
@@ -623,9 +624,10 @@ class Coordinator:
         self._asked = self.last_request
         # The stops that follow a loss of quorum must not wait for a fence device.
         self._held_resources = self.register.held_resources() if self._quorum.quorate else set()
-        self._outbox.put(
-            AskSchedule(self._asked, tuple(sorted({*self.execution.exclude_busy_resources(), *self._held_resources})))
-        )
+        busy = tuple(sorted({*self.execution.exclude_busy_resources(), *self._held_resources}))
+        # A partition without quorum starts nothing, and its stops must not wait for the calculation.
+        lost = self.execution.lost_stops.uncalculated if self._quorum.quorate else ()
+        self._outbox.put(AskSchedule(self._asked, busy, lost))
 
     def _transition_delay(self) -> Hold:
         """Return the delay that the `transition-delay` property imposes on the next scheduler run.
@@ -661,6 +663,9 @@ class Coordinator:
         if request != self._asked:
             return
         self._asked = 0
+        if graph.stop_times:
+            self.execution.lost_stops.calculated(graph.stop_times)
+            self.compute()
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.all_busy_excluded:
             return
@@ -850,7 +855,8 @@ class Coordinator:
 
     def idle(self, state: State) -> bool:
         """Return whether the DC has no transition, scheduler run or CIB write pending."""
-        return state is State.IDLE and not self._dirty and not self._writes and not self._only_stops
+        is_delayed = self._only_stops or self.execution.blocked.awaits_stops
+        return state is State.IDLE and not self._dirty and not self._writes and not is_delayed
 
     def recorded_members(self) -> dict[str, Member]:
         """Return the members whose state has been written to the CIB in this term."""

@@ -113,6 +113,8 @@ class AskSchedule(msgspec.Struct, frozen=True, tag=True):
 
     request: int
     busy: tuple[Busy, ...]
+    lost: tuple[Busy, ...] = ()
+    """The resources on lost nodes whose stop times are needed."""
 
 
 class FenceTarget(msgspec.Struct, frozen=True, tag=True):

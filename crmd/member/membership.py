@@ -38,6 +38,8 @@ class KnownMembership:
         self.draining: tuple[str, ...] = ()
         """The lost nodes that are still stopping their resources. See `crmd.dc.draining_nodes`."""
         self.stop_failed: tuple[str, ...] = ()
+        self.drained: tuple[str, ...] = ()
+        """The lost nodes that have reported that they stopped all their resources."""
         self.startup_wait = NodesAwaited()
         self.hold_until = Milliseconds(0)
         """The end of stop-grace, before which the resources of lost nodes are not recovered."""

@@ -64,7 +64,7 @@ class HaConfig:
     streamport: int | None = None
     """The TCP port for message streams. None selects the port number of each UDP link."""
     crmd_restart_bound: Milliseconds = CRMD_RESTART_BOUND_DEFAULT
-    stop_grace: Milliseconds = STOP_GRACE_DEFAULT
+    configured_stop_grace: Milliseconds | None = None
     arbiter: ArbiterAddress | None = None
     wait_for_all: bool = False
     no_facility: bool = False
@@ -86,12 +86,18 @@ class HaConfig:
         """
         return Tiebreakers("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
 
+    @property
+    def stop_grace(self) -> Milliseconds:
+        """The time for which all recovery waits after the loss of a node, if fencing is disabled."""
+        default = STOP_GRACE_DEFAULT if self.arbiter is None else STOP_GRACE_WITH_ARBITER
+        return default if self.configured_stop_grace is None else self.configured_stop_grace
+
     def settings(self) -> ClusterSettings:
         """Return the settings that the controller needs."""
         arbiter = "" if self.arbiter is None else self.arbiter.name
         return ClusterSettings(
             self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug, self.engine,
-            initdead_ms=self.initdead,
+            initdead_ms=self.initdead, waits_for_stops=self.configured_stop_grace is None,
         )  # fmt: skip
 
     def for_import(self) -> ForImport:
@@ -395,7 +401,6 @@ class _Parser:
     def config(self) -> HaConfig:
         draft = self.draft
         keepalive, warntime, deadtime, initdead = self._times()
-        stop_grace = STOP_GRACE_DEFAULT if draft.arbiter is None else STOP_GRACE_WITH_ARBITER
         return HaConfig(
             nodes=tuple(name for name, _ in draft.nodes),
             links=tuple(dict.fromkeys(link for link, _ in draft.links)),
@@ -415,7 +420,7 @@ class _Parser:
             rtprio=draft.numbers.get("rtprio"),
             streamport=draft.numbers.get("streamport"),
             crmd_restart_bound=draft.durations.get("crmd_restart_bound", CRMD_RESTART_BOUND_DEFAULT),
-            stop_grace=draft.durations.get("stop_grace", stop_grace),
+            configured_stop_grace=draft.durations.get("stop_grace"),
             arbiter=draft.arbiter,
             wait_for_all=draft.wait_for_all and not (draft.waits_as_two and len(draft.nodes) > 2),
             no_facility="logfacility" in draft.words and draft.words["logfacility"] is None,

@@ -165,11 +165,12 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
     _entry(
         _TIMEOUTS,
         "stop_grace",
-        "0s, or 5s with an arbiter",
+        "the stop timeouts of each resource",
         "Applies when fencing is disabled. Sets how long the cluster waits after losing a node before it starts that "
-        "node's resources elsewhere. The delay gives an isolated node time to stop its resources, so it must be "
-        "longer than they take to stop. It does not protect against a node that hangs. With a Corosync quorum "
-        f"device, the delay is at least the device's sync_timeout plus 5s. {_SAME}",
+        "node's resources elsewhere. The delay gives an isolated node time to stop its resources. A configured value "
+        "replaces the stop timeouts for all resources, so it must be longer than they take to stop. It does not "
+        "protect against a node that hangs. All recovery waits for 5s by default with an arbiter, and at least for "
+        f"sync_timeout plus 5s with a Corosync quorum device. {_SAME}",
     ),
     _entry(
         _TIMEOUTS,

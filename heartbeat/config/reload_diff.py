@@ -13,9 +13,13 @@ _FIRST_IMPORT = frozenset({"auto_failback", "stonith"})
 """Directives that are used only for the initial import into the CIB."""
 _STARTS = frozenset({"wait_for_all"})
 """Directives that affect only startup, so that a change is no reason to restart."""
-_TIMES = frozenset({"keepalive", "warntime", "deadtime", "initdead", "crmd_restart_bound", "stop_grace"})
+_TIMES = frozenset({"keepalive", "warntime", "deadtime", "initdead", "crmd_restart_bound", "configured_stop_grace"})
 _SET_TOGETHER = ("keepalive", "warntime", "deadtime", "initdead")
-_DASHED = {"crmd_restart_bound": "crmd-restart-bound", "stop_grace": "stop-grace", "no_facility": "logfacility none"}
+_DASHED = {
+    "crmd_restart_bound": "crmd-restart-bound",
+    "configured_stop_grace": "stop-grace",
+    "no_facility": "logfacility none",
+}
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,11 +23,17 @@ class DrainingPeers:
         self._over: dict[str, Member] = {}
         """The incarnation of each node that has sent its final announcement. Earlier announcements may arrive late."""
         self._failed: dict[str, Member] = {}
+        self._drained: dict[str, Member] = {}
 
     @property
     def nodes(self) -> tuple[str, ...]:
         """The sorted names of the crashed peers that are still stopping their resources."""
         return tuple(sorted(self._incarnations))
+
+    @property
+    def drained(self) -> tuple[str, ...]:
+        """The sorted names of the crashed peers that have stopped all their resources and have not rejoined."""
+        return tuple(sorted(self._drained))
 
     def stop_failed(self, down: tuple[str, ...]) -> tuple[str, ...]:
         """Return the crashed peers whose resources may still be running because a stop failed.
@@ -54,14 +60,17 @@ class DrainingPeers:
             return [timer, Note("warning", "peer.emptying", text, {"peer": name})]
         self._over[name] = word.sender
         self._failed.pop(name, None)
+        self._drained.pop(name, None)
         if word.remains == "failed":
             self._failed[name] = word.sender
+        elif word.remains == "empty":
+            self._drained[name] = word.sender
         if self._incarnations.pop(name, None) is None:
             return []
         if word.remains == "empty":
             note = Note("notice", "peer.empty", f"All resources on {name} have stopped", {"peer": name})
         else:
-            text = f"{name} could not stop all its resources; without fencing, they will be started elsewhere anyway"
+            text = f"{name} could not stop all its resources; they are not started elsewhere until it is fenced"
             note = Note("critical", "peer.not_emptied", text, {"peer": name})
         return [CancelTimer(TIMER_PREFIX + name), note]
 
@@ -78,8 +87,9 @@ class DrainingPeers:
         They now report the state of their resources in the normal way.
         """
         for member in view.members:
-            if member > self._failed.get(member.name, member):
-                del self._failed[member.name]
+            for reports in (self._failed, self._drained):
+                if member > reports.get(member.name, member):
+                    del reports[member.name]
         back = [
             member.name
             for member in view.members

@@ -227,7 +227,7 @@ class DrillObserver(Observer):
             is_stopping = any(
                 each.operation.action in ("stop", "demote") for each in other.resources.executions.values()
             )
-            if is_stopping and not other.paused and self.scenario.stop_grace_ms:
+            if is_stopping and not other.paused and self.scenario.stop_grace_ms and not self.scenario.waits_for_stops:
                 why = (
                     f"{other.name} did not stop all resources within stop-grace ({_time(self.scenario.stop_grace_ms)})"
                 )

@@ -43,7 +43,7 @@ def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bo
     scenario = Scenario(
         0, nodes, fencing=False, faults=(), keepalive_ms=config.keepalive, warntime_ms=config.warntime,
         deadtime_ms=config.deadtime, initdead_ms=config.initdead, stop_grace_ms=config.stop_grace,
-        wait_for_all=config.wait_for_all,
+        waits_for_stops=config.settings().waits_for_stops, wait_for_all=config.wait_for_all,
         third_party="" if len(nodes) != 2 else "arbiter" if config.arbiter else "ping" if config.ping else "",
     )  # fmt: skip
     if ring is not None:

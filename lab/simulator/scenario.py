@@ -255,6 +255,8 @@ class Scenario:
     deadtime_ms: int = 1000
     initdead_ms: int = 3000
     stop_grace_ms: int = 0
+    waits_for_stops: bool = False
+    """Whether a failover without fencing also waits for the stop timeouts, as it does by default."""
     no_quorum_policy: str = "stop"
     marks_at_ms: tuple[int, ...] = field(default=())
     """The times at which clients add a marker option to the configuration."""
@@ -360,6 +362,7 @@ def _general_scenario(seed: int, *, watchdogs: bool) -> Scenario:
         nodes=tuple(f"n{number}" for number in range(1, size + 1)),
         fencing=fencing,
         stop_grace_ms=0 if fencing else rng.choice((0, 0, 1_500)),
+        waits_for_stops=seed >= FIRST_WITH_MISBEHAVIOUR and seed % 3 == 0,
         no_quorum_policy=rng.choice(("stop", "stop", "stop", "freeze")),
         faults=_with_misbehaviour(seed, faults) if habits else faults,
         marks_at_ms=tuple(sorted(rng.randint(8_000, FAULTS_END_MS) for _ in range(MARKS))),

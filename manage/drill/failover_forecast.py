@@ -42,6 +42,7 @@ from pengine.explain.availability_types import ServicePart
 from pengine.explain.explanation_types import PartView, Reason
 from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.gc_pause import paused_gc
+from pengine.isolated_stops import stop_times
 from pengine.local_timezone import process_zone
 from pengine.unpack import unpack_once
 from stonith.timeline import NodeFailure
@@ -158,6 +159,7 @@ class Forecaster:
             state = state or unpack_once(document.root, process_zone(), as_run=is_of_pacekeeper(document.root))
             self.rehearsal = FailoverSimulation(state, now, options.node_action_limit)
         self._cluster = cluster = self.rehearsal.cluster
+        self._stop_times: dict[str, dict[str, int]] = {}
         self._primitives = {each.base_id: each for each in cluster.by_id.values() if not each.children}
         self._voters = [node.name for node in cluster.nodes if not node.is_remote_kind]
         self._votes = evidence.quorum_rules(self._voters)
@@ -375,11 +377,30 @@ class Forecaster:
                 operation for name in risen for operation in operations.get(name, ()) if operation.task in ACTIVATING
             )
             arrivals = tuple(dict.fromkeys(self._arrival(operation, ending) for operation in rising))
-            away_ms = _downtime_ms(hit, ending, operations, unnoticed_ms)
+            away_ms = _downtime_ms(hit, ending, operations, unnoticed_ms + self._stop_delay_ms(hit, ending.gone))
             stays = tuple(name for name in after if all(name in each for each in untouched))
             fate = Fate(service.name, service.nodes, after, away_ms, arrivals, hosts=hosts, kept=stays)
             (fates if hit else going_on).append(fate)
         return fates, going_on
+
+    def _stop_delay_ms(self, parts: list[ServicePart], lost: Collection[str]) -> int:
+        """Return how long the recovery of a service waits for the stop timeouts on lost nodes that are not fenced."""
+        if self._fences or not self._evidence.waits_for_stops:
+            return 0
+        status = self._evidence.messaging
+        has_ping = status is not None and any(link.name.startswith("ping ") for link in status.links)
+        both_halves_run = len(self._members) == TWO_NODES and not (self._arbiter or has_ping)
+        delays = [0]
+        for name in {name for part in parts for name in part.nodes if name in lost}:
+            node = self._cluster.node_by_name[name.lower()]
+            if node.is_guest or (both_halves_run and not node.is_remote_kind):
+                continue
+            if name not in self._stop_times:
+                active = [each.name for service in self._served for each in service.parts if name in each.nodes]
+                self._stop_times[name] = stop_times(self._cluster.state, self._now, name, active)
+            stop_ms = max(self._stop_times[name].get(part.name, 0) for part in parts)
+            delays.append(self._durations.stop_delay(stop_ms, remote=node.is_remote_kind))
+        return max(delays)
 
     def _delay_ms(self, name: str, lost: Collection[str], durations: Durations) -> int:
         """Return how long the loss of one node delays recovery."""

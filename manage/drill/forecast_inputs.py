@@ -54,6 +54,8 @@ class Evidence(Struct, frozen=True):
     deadtime_ms: int = 0
     """The deadtime, or 0 if it is unknown."""
     stop_grace_ms: int = 0
+    waits_for_stops: bool = False
+    """Whether a failover without fencing waits for the stop timeouts, because ha.cf does not set `stop-grace`."""
     arbiter: str = ""
     """The host of the arbiter or, with Corosync, of the quorum device."""
     is_arbiter_silent: bool = False
@@ -170,7 +172,8 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
     if config is None:
         return evidence
-    evidence, status = replace(evidence, stop_grace_ms=config.stop_grace), evidence.messaging
+    evidence = replace(evidence, stop_grace_ms=config.stop_grace, waits_for_stops=config.settings().waits_for_stops)
+    status = evidence.messaging
     if config.engine == "heartbeat":
         arbiter = config.arbiter.name if config.arbiter is not None else ""
         is_silent = status is not None and status.is_arbiter_silent

@@ -14,6 +14,7 @@ from cib.values.scalars import leading_integer
 from crmd.incidents.operation_timings import Timed, newest
 from crmd.recorded.transition_actions import meta
 from crmd.remote_messages import emptied_ms, silence_ms
+from heartbeat.messages import ClusterSettings
 from manage.configuration.fencing_timeline import timeline_of
 from manage.drill.failover_simulation import is_fencing
 from manage.drill.forecast_inputs import Evidence
@@ -98,6 +99,13 @@ class Durations:
             return self._timeline.detection_ms(node, self._failures.get(node, "hang")) if fences else deadtime + grace
         sought = 2 * silence_ms(deadtime)  # The connection times out, and then all members probe the node.
         return sought if fences else sought + emptied_ms(deadtime, grace)
+
+    def stop_delay(self, stop_ms: int, *, remote: bool) -> int:
+        """Return the time that stops of `stop_ms` on an unfenced node add to `recovery_delay`."""
+        deadtime, grace = self._evidence.deadtime_ms, self._evidence.stop_grace_ms
+        if remote:
+            return emptied_ms(deadtime, max(grace, stop_ms)) - emptied_ms(deadtime, grace)
+        return max(0, ClusterSettings(deadtime, stop_grace_ms=grace).stop_wait_ms(stop_ms) - grace)
 
     def connection_attempts(self, members: int) -> int:
         """Return how long it takes for `members` nodes to try in turn to connect to a dead remote node."""

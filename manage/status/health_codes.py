@@ -69,7 +69,6 @@ MEANINGS = {
     "notices.inconclusive-probe": "A probe was inconclusive, and is being repeated.",
     "notices.migration-target": "A resource is unmanaged until the target of its live migration rejoins.",
     "notices.no-quorum": "The partition has no quorum, and no other check has reported it.",
-    "notices.no-stop-grace": "Fencing is disabled, and ha.cf does not set `stop-grace`.",
     "notices.no-vote": "A member has no vote, so it cannot run resources.",
     "notices.ordering-loop": "Actions cannot run, because they form an ordering loop.",
     "notices.other": "`crm status` shows another warning.",

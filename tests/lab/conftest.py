@@ -27,10 +27,14 @@ INITDEAD_S = 15
 
 
 def ha_cf(names: list[str], *, initdead: int = INITDEAD_S, extra: str = "") -> str:
-    """Return an ha.cf with a heartbeat interval of 200 ms and a deadtime of one second."""
+    """Return an ha.cf with a heartbeat interval of 200 ms and a deadtime of one second.
+
+    Without fencing, the failover does not wait for stop timeouts, unless `extra` mentions stop-grace.
+    """
+    grace = "" if "stop-grace" in extra else "stop-grace 0\n"
     return (
         "logfile /var/log/ha-log\nkeepalive 200ms\nwarntime 500ms\ndeadtime 1\n"
-        f"initdead {initdead}\nudpport 694\nbcast eth0\nauto_failback on\n{extra}node {' '.join(names)}\n"
+        f"initdead {initdead}\nudpport 694\nbcast eth0\nauto_failback on\n{grace}{extra}node {' '.join(names)}\n"
     )
 
 

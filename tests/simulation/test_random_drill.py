@@ -282,7 +282,7 @@ def on_corosync(quorum):
     ("text", "known", "kind", "words"),
     [
         (WEB + NO_FENCING, {}, "twice", "fencing is disabled"),
-        (WEB + NO_FENCING, {"ha_cf": ARBITER, **slow("stop", 9000, "web")}, "twice", "stop-grace"),
+        (WEB + NO_FENCING, {"ha_cf": ARBITER + b"stop-grace 5\n", **slow("stop", 9000, "web")}, "twice", "stop-grace"),
         (DEVICE + WEB + "rsc_defaults requires=quorum", {}, "twice", "requires=quorum"),
         (DEVICE + WEB.replace("\n", " op stop on-fail=ignore"), {}, "twice", "its stop failed"),
         (DEVICE + WEB + "location pin web -inf: n2", {}, "down", "pin forbids n2"),

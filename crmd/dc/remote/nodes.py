@@ -188,7 +188,8 @@ class RemoteNodes:
         elif state is State.NO_LEASE:
             self._routes.set_lease_deadline(node, None)
         elif waits_for_lease(state, facts) and facts.session.lease_deadline is None:
-            self._routes.set_lease_deadline(node, now + emptied_ms(deadtime_ms, self._settings.stop_grace_ms))
+            stop_ms = max(self._settings.stop_grace_ms, self._execution.lost_stops.longest_ms(node))
+            self._routes.set_lease_deadline(node, now + emptied_ms(deadtime_ms, stop_ms))
 
     def _erase_failures(self, node: str, *, with_counts: bool) -> None:
         """Erase a connection's failures, also on the members, which would report them to the next DC."""

@@ -66,7 +66,10 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         arbitrates = conf.device_votes > 0 and conf.device_arbitrates
         ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms, conf.device_ms, arbitrates)
         settings = ClusterSettings(
-            scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms, initdead_ms=scenario.initdead_ms
+            scenario.deadtime_ms,
+            stop_grace_ms=scenario.stop_grace_ms,
+            initdead_ms=scenario.initdead_ms,
+            waits_for_stops=scenario.waits_for_stops,
         )
         saved = machine.disk.heartbeat
         core = CorosyncNode(machine.name, ring, scenario.initdead_ms, settings, saved, payload_max=conf.payload_bytes)

@@ -40,7 +40,10 @@ def make_core(machine: SimulatedMachine, saved: DurableState) -> HeartbeatNode:
         initdead_ms=scenario.initdead_ms,
     )
     settings = ClusterSettings(
-        scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms, initdead_ms=scenario.initdead_ms
+        scenario.deadtime_ms,
+        stop_grace_ms=scenario.stop_grace_ms,
+        initdead_ms=scenario.initdead_ms,
+        waits_for_stops=scenario.waits_for_stops,
     )
     third = scenario.third_party
     ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)

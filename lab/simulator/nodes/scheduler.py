@@ -38,7 +38,7 @@ class SchedulerProcess:
         if self._worker is None:
             self._worker = Worker(as_run=True)
             self._send(LoadDocument(self._document()))
-        question = Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy)
+        question = Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy, wanted.lost)
         answer = self._send(question)
         assert answer is not None
         match decode_reply(answer):

@@ -71,12 +71,13 @@ def test_a_killed_unit_stops_its_resources_and_reports_a_failed_stop():
         wait_for_start(lab, "node2")
         shell(victim, f"mkdir -p {lab.directory}/faults && echo 1 >{lab.directory}/faults/db.stop.node2")
         shell(victim, "systemctl kill -s KILL heartbeat")
-        wait_for_start(lab, "node1")
-        warning = "Resources may be running twice"
-        assert warning in shell(survivor, "crm cluster health", check=False)
+        warning = "Failover is blocked"
+        lab.wait_for("health reports it", lambda: warning in shell(survivor, "crm cluster health", check=False), WAIT_S)
+        assert history(lab)[-1].startswith("node2")
         on_terminal = "script -qec 'crm status' /dev/null"
         assert warning in shell(survivor, on_terminal)
         shell(survivor, "stonith_admin --confirm=node2")
+        wait_for_start(lab, "node1")
         lab.wait_for("the warning ends", lambda: warning not in shell(survivor, on_terminal), WAIT_S)
 
 

@@ -53,7 +53,7 @@ def test_draining_is_reported_before_the_view_change_and_until_it_completes() ->
     assert isinstance(installed, ViewInstalled)
     assert installed.lost == ("b",)
     assert installed.quorum.basis == "two_node"
-    assert told(bench.receive(word("empty"), after_ms=700)) == [NodesEmptying(())]
+    assert told(bench.receive(word("empty"), after_ms=700)) == [NodesEmptying((), drained=("b",))]
 
 
 def test_welcome_message_includes_draining_nodes() -> None:

@@ -44,8 +44,8 @@ def test_computed_defaults_match_the_parser():
     assert (DEFAULTS["warntime"], config("deadtime 8").warntime) == ("half of deadtime", 4000)
     assert (DEFAULTS["initdead"], config("deadtime 8").initdead) == ("twice deadtime", 16000)
     assert f"the default is {config('engine corosync').initdead // 1000}s" in ENTRIES["initdead"].description
-    plain, with_arbiter = config().stop_grace / 1000, config("arbiter c").stop_grace / 1000
-    assert DEFAULTS["stop-grace"] == f"{plain:g}s, or {with_arbiter:g}s with an arbiter"
+    assert (config().settings().waits_for_stops, config("stop-grace 0").settings().waits_for_stops) == (True, False)
+    assert f"{config('arbiter c').stop_grace // 1000}s by default with an arbiter" in ENTRIES["stop-grace"].description
     assert (DEFAULTS["streamport"], config().streamport) == ("the link's UDP port number", None)
     assert (DEFAULTS["rtprio"], config().rtprio) == (str(PRIORITY_DEFAULT), None)
     assert DEFAULTS["logfile"] == str(logfile_of(config(), NodeDirectories.from_environment({})))

@@ -138,7 +138,7 @@ def test_reload_applies_nodes_links_and_pings_and_lists_other_changes() -> None:
         "deadtime: 9000ms (currently 30000ms)",
         "initdead: 18000ms (currently 60000ms)",
         "rtprio: 3 (currently none)",
-        "stop-grace: 2000ms (currently 0ms)",
+        "stop-grace: 2000ms (currently none)",
     )
     assert (compared.config.nodes, compared.config.links) == (file.nodes, file.links)
     assert compared.config.deadtime == running.deadtime
