@@ -30,7 +30,7 @@ def has_left(seed: int) -> bool:
     cluster.clients.delete_movable()
     world.run(world.now + STEP_MS)
     assert MOVABLE in node.resources.active
-    cluster.clients.ask(lambda number: CleanupResource(number, MOVABLE))
+    cluster.clients.ask(lambda number: CleanupResource(number, MOVABLE, abandon=True))
     world.run(world.now + STEP_MS)
     node.stop_messaging()
     world.run(world.now + LEAVES_MS)
