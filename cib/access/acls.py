@@ -5,6 +5,7 @@ forbids all access, `write` allows reading and writing, and `read` allows readin
 mark, access is denied. The order of permissions is irrelevant.
 
 `enable-acl` applies ACLs to all users. Without it, they apply to users who have a predefined role or a limited account.
+The local accounts of haclient are limited.
 
 Source: Pacemaker's ACLs (the `acls` section and the `enable-acl` option).
 """
@@ -30,6 +31,7 @@ from cib.errors import AccessDeniedError
 from cib.tree.schema_versions import version_of
 from cib.tree.xml import Element, elements, select_marked
 from cib.upgrade.to_schema_2 import put_into_roles
+from ipc.access.permission_table import GROUP
 
 EXEMPT = frozenset({"", "root", "hacluster"})
 """Users to whom ACLs never apply. The empty name is used for the cluster's own writes."""
@@ -47,7 +49,7 @@ class Subject(msgspec.Struct, frozen=True):
     user: str
     groups: tuple[str, ...] = ()
     is_limited: bool = False
-    """Whether ACLs apply to this remote account even without `enable-acl`. It may then read until it has a role."""
+    """Whether ACLs apply to this account even without `enable-acl`. It may then read until it has a role."""
 
     @classmethod
     def of(cls, text: str) -> Subject:
@@ -55,6 +57,11 @@ class Subject(msgspec.Struct, frozen=True):
         user, _, listed = text.partition(":")
         groups = listed.split(",")
         return cls(user, tuple(group for group in groups if group not in ("", _LIMITED)), _LIMITED in groups)
+
+    @classmethod
+    def local(cls, user: str, groups: tuple[str, ...]) -> Subject:
+        """Return the subject for a Unix account."""
+        return cls(user, groups, GROUP in groups)
 
     def __str__(self) -> str:
         """Return `user:group,group`, the form used in requests between nodes."""

@@ -186,7 +186,9 @@ def access_screen(snapshot: Snapshot, register: AccessRegister, asker: str, grou
             if GROUP in groups[name]:
                 ways.append(f"member of {GROUP} on this node")
     named.setdefault(asker, [])
-    limited = {person.name for person in register.people if person.is_limited}
+    limited = {name for name, its_groups in groups.items() if GROUP in its_groups}
+    limited -= {person.name for person in register.people}
+    limited |= {person.name for person in register.people if person.is_limited}
     return AccessScreen(
         lists=cluster_options(document).enable_acl,
         whole=register.whole,

@@ -286,15 +286,19 @@ async def account_of(uid: int, *, trusted: bool) -> tuple[str, str]:
     That string is empty for an account that is exempt from ACLs.
     """
     name = "root" if uid == 0 else await asyncio.to_thread(name_of, uid)
-    return name, "" if trusted else await subject_of(name)
+    return name, "" if trusted else await subject_of(name, is_limited=True)
 
 
-async def subject_of(user: str, *, is_limited: bool = False) -> str:
-    """Return the `user:groups` string for a user's ACL checks. It is empty for root and hacluster, which are exempt."""
+async def subject_of(user: str, *, is_limited: bool | None = None) -> str:
+    """Return the `user:groups` string for a user's ACL checks. It is empty for root and hacluster, which are exempt.
+
+    By default, the user is a Unix account, which is limited if it belongs to haclient.
+    """
     if user in EXEMPT:
         return ""
     # The lookup may use a directory service that is slow or unavailable.
-    return str(Subject(user, await asyncio.to_thread(groups_of, user), is_limited))
+    groups = await asyncio.to_thread(groups_of, user)
+    return str(Subject.local(user, groups) if is_limited is None else Subject(user, groups, is_limited))
 
 
 # Identifying local clients

@@ -66,7 +66,7 @@ class UserConnector:
         if not names_server():
             with suppress(KeyError):
                 name = self.user or pwd.getpwuid(os.geteuid()).pw_name
-                return RestrictedSnapshots(snapshots, Subject(name, groups_of(name)), looks_only=False)
+                return RestrictedSnapshots(snapshots, Subject.local(name, groups_of(name)), looks_only=False)
         return snapshots
 
 

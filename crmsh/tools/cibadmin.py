@@ -189,7 +189,7 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
     request = Request("query", section=_scope(given), xpath=given.get("xpath"), no_children=given.has("no-children"))
     with cib_errors_as(BackendError):
         document = Document.from_bytes(backend.read(), "the CIB")
-        return show_access(document, Subject(user, groups_of(user)), request, form)
+        return show_access(document, Subject.local(user, groups_of(user)), request, form)
 
 
 def _apply(command: str, given: Parsed, timeout_s: float, user: str | None) -> str:

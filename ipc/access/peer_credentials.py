@@ -9,10 +9,8 @@ from pathlib import Path
 
 import msgspec
 
+from ipc.access.permission_table import GROUP as GROUP
 from ipc.access.permission_table import ClientCategory
-
-GROUP = "haclient"
-"""The group whose members may connect to the daemons, as in Pacemaker."""
 
 _SO_PEERGROUPS = 59
 """A socket option of Linux 4.13 and later that Python does not define.

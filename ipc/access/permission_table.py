@@ -9,6 +9,9 @@ as ROOT, DAEMONS, MEMBER or OTHER. Finer distinctions require the ACLs, which on
 
 from enum import Enum
 
+GROUP = "haclient"
+"""The group whose members may connect to the daemons, as in Pacemaker."""
+
 
 class ClientCategory(Enum):
     """A category of users with the same permissions.
@@ -21,7 +24,7 @@ class ClientCategory(Enum):
     """The user that the daemons run as, normally root."""
     HACLUSTER = "hacluster"
     MEMBER = "haclient, ACLs off"
-    """A member of the haclient group while enable-acl is false."""
+    """A member of the haclient group who has no role while enable-acl is false."""
     LISTED = "haclient with an ACL"
     UNLISTED = "haclient without an ACL"
     OTHER = "others"
@@ -37,7 +40,7 @@ class Right(Enum):
     YES = "yes"
     NO = "no"
     LISTS = "per ACL"
-    """Allowed as far as the user's ACL permits, or fully if ACLs are disabled."""
+    """Allowed as far as the user's ACL permits."""
     OWN = "own"
     """Allowed only for the user's own files and processes."""
 
@@ -92,8 +95,8 @@ _ROWS: tuple[tuple[AccessPoint, Privilege, tuple[Right, ...]], ...] = (
     (AccessPoint.CONTROLLER, Privilege.SEE_CLUSTER, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _YES)),
     (AccessPoint.CONTROLLER, Privilege.READ, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
     (AccessPoint.CONTROLLER, Privilege.READ_PRIVATE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
-    (AccessPoint.CONTROLLER, Privilege.WRITE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
-    (AccessPoint.CONTROLLER, Privilege.SETTLE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
+    (AccessPoint.CONTROLLER, Privilege.WRITE, (_YES, _YES, _YES, _NO, _LISTS, _NO, _NO, _LISTS)),
+    (AccessPoint.CONTROLLER, Privilege.SETTLE, (_YES, _YES, _YES, _NO, _LISTS, _NO, _NO, _LISTS)),
     (AccessPoint.CONTROLLER, Privilege.CHANGE_FILES, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
     (AccessPoint.CONTROLLER, Privilege.RUN_COMMANDS, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
     (AccessPoint.CONTROLLER, Privilege.ACT_FOR, (_YES, _YES, _YES, _NO, _NO, _NO, _NO, _NO)),

@@ -1,5 +1,7 @@
 """Predefined roles and limited accounts restrict users even if enable-acl is false."""
 
+import asyncio
+
 import pytest
 
 from cib.access.acls import Subject, may_change_status, may_write_something
@@ -7,6 +9,7 @@ from cib.document import Document
 from cib.errors import AccessDeniedError
 from cib.operations import apply_requests, read
 from cib.requests import Request
+from crmd.serving import listener
 from manage.actions.acl_roles import assign_role, describe_access
 from manage.actions.edit_configuration import edit, set_property
 from manage.frontend.actions.dry_run import MemoryBackend
@@ -74,3 +77,15 @@ def test_custom_role_applies_to_a_new_account_but_not_to_an_older_one():
 @pytest.mark.parametrize("subject", [NEW, Subject("bob", ("a", "b"), is_limited=True), Subject("bob", ("a",))])
 def test_subject_survives_its_text_form(subject):
     assert Subject.of(str(subject)) == subject
+
+
+@pytest.mark.parametrize(("role", "expected"), [(None, (True, False)), ("all", (True, True))])
+def test_a_member_of_haclient_only_reads_until_it_has_a_role(monkeypatch, role, expected):
+    monkeypatch.setattr(listener, "name_of", lambda uid: "alice")
+    monkeypatch.setattr(listener, "groups_of", lambda user: ("haclient",))
+    document = with_role(role).parsed()
+    _, connected = asyncio.run(listener.account_of(4711, trusted=False))
+    named_by_root = asyncio.run(listener.subject_of("alice"))
+    assert [access(document, Subject.of(each)) for each in (connected, named_by_root)] == [expected] * 2
+    console_user_of_1_2 = asyncio.run(listener.subject_of("alice", is_limited=False))
+    assert access(document, Subject.of(console_user_of_1_2)) == (True, True)
