@@ -46,8 +46,12 @@ from manage.wizards.preflight import CHECKED_WIZARDS
 
 WIZARDS = "/wizards"
 _UNCHECKED = (
-    "the nodes cannot be checked from this session, and the generated password will be stored in the configuration. "
-    "To avoid both, log in as a user with full write access"
+    "the nodes cannot be checked from this console, and the generated password will be stored in the configuration. "
+    "To avoid both, use the console of a cluster member"
+)
+_CANNOT_PREPARE = (
+    "This session can neither check the nodes nor store the generated password as a secret. "
+    "Log in as a user with full access, or run the wizard as root on a cluster member"
 )
 
 
@@ -95,6 +99,8 @@ class WizardPages:
 
         def place(copy: WorkingCopy, given: dict[str, str]) -> None:
             place_wizard(copy, wizard, given, checked)
+            if checked is None and wizard.secrets and context_of(request).account is not None:
+                raise Failure(exit_codes.NO_PERMISSION, _CANNOT_PREPARE)
             if checked is not None and checked.problems:
                 raise Failure(exit_codes.DATA_ERROR, "Correct these problems first:", checked.problems)
             warnings = checked.warnings if checked is not None else (_UNCHECKED,) if wizard.secrets else ()

@@ -10,6 +10,9 @@ from manage.wizards.postgresql_checks import Checked, check_database
 from manage.wizards.service_checks import check_service_units
 
 CHECKED_WIZARDS = ("postgresql-ha", "service")
+_NEEDS_ROOT = (
+    "only root on a cluster member can check the nodes and store the generated password outside the configuration"
+)
 
 
 def check_nodes(backend: Backend, copy: WorkingCopy, filled: FilledWizard) -> Checked:
@@ -17,6 +20,8 @@ def check_nodes(backend: Backend, copy: WorkingCopy, filled: FilledWizard) -> Ch
     if filled.wizard.name not in CHECKED_WIZARDS or not (backend.live or backend.is_dry_run):
         return Checked()
     if not can_store_secrets(backend):
+        if filled.wizard.secrets:
+            return Checked(problems=(_NEEDS_ROOT,))
         return Checked(warnings=("the nodes were not checked, because only root on a cluster member can do that",))
     if filled.wizard.name == "service":
         return check_service_units(copy, filled.texts)

@@ -115,3 +115,16 @@ def test_hidden_acls_are_reported_as_hidden(tmp_path: Path) -> None:
             )
 
     asyncio.run(play())
+
+
+def test_a_restricted_user_cannot_create_a_database_unchecked(tmp_path: Path) -> None:
+    async def play() -> None:
+        writer = limited(READS_ALL + '<acl_permission id="w" kind="write" xpath="//resources | //constraints"/>')
+        async with house(tmp_path, writer, USERS) as here, here.browser() as alice:
+            await entered(here, alice, "alice")
+            form = {"id": "shop", "node": "n1", "pgdata": "/srv/shop", "virtual-ip:ip": "192.0.2.30"}
+            answer = await alice.post("/wizards/postgresql-ha", data=form, headers=FROM_HERE)
+            assert answer.status_code == 422
+            assert "can neither check the nodes nor store the generated password" in words(answer.text)
+
+    asyncio.run(play())

@@ -1,10 +1,14 @@
 """The checks of the `postgresql-ha` wizard's parameters."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from crmd.client import ClientError
 from manage.configuration.working_copy import WorkingCopy
-from manage.wizards import postgresql_checks
+from manage.wizards import postgresql_checks, preflight
+from manage.wizards.arguments import fill
+from manage.wizards.definition import load
 from ocf.postgres.preflight import Preflight
 from ocf.postgres.records import Position
 from tests.unit.crmsh.samples import TWO_NODES
@@ -50,3 +54,10 @@ def test_the_first_primary_must_have_the_newest_data(monkeypatch, alpha, beta, e
     copy.enter("primitive pg ocf:pacekeeper:postgresql pgdata=/srv/pg initial_primary=alpha")
     problems = postgresql_checks.check_database(copy, "pg").problems
     assert [expected in each for each in problems] == ([True] if expected else [])
+
+
+def test_a_database_that_cannot_be_checked_is_a_problem(monkeypatch):
+    monkeypatch.setattr(preflight, "can_store_secrets", lambda backend: False)
+    filled = fill(load("postgresql-ha"), {"node": "alpha", "pgdata": "/srv/pg", "virtual-ip:ip": "192.0.2.30"})
+    (problem,) = preflight.check_nodes(Mock(live=True), WorkingCopy.from_bytes(TWO_NODES.encode()), filled).problems
+    assert "only root on a cluster member" in problem
