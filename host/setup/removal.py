@@ -38,6 +38,7 @@ from host.retrying import MEMBERSHIP_CHANGING, retry
 from host.setup.leave import change_files, evacuate_node, leave_as_member
 from host.setup.machine_state import SetupResult
 from host.setup.remote_nodes import remove_remote_node
+from host.setup.removed_node_keys import lock_out
 from host.setup.ssh_access import revoke_access
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -105,12 +106,15 @@ def remove_nodes(
     for name in remotes:
         _evacuate_remote(context, name)
         remove_remote_node(context, name)
+    unreachable = []
     for name in members:
         if is_off:
             _check_powered_off(context, [name])
         elif not context.force:  # The prompt or an earlier removal may have taken a long time.
             _check_evacuation(context, [name])
-        _remove(context, name, is_off=is_off)
+        if not _remove(context, name, is_off=is_off):
+            unreachable.append(name)
+    lock_out(context, unreachable)
     return SetupResult("changed")
 
 
@@ -238,17 +242,18 @@ def _check_evacuation(context: ProcedureContext, names: list[str]) -> None:
     raise ProcedureError(f"{text}, or use {option} to stop them there and remove the node anyway", details)
 
 
-def _remove(context: ProcedureContext, name: str, *, is_off: bool) -> None:
+def _remove(context: ProcedureContext, name: str, *, is_off: bool) -> bool:
+    """Remove a cluster node. Return False if the cluster key remains on its disk."""
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
     on_corosync = context.backend.live and local_corosync.is_engine()
     if on_corosync:
         Rollout(context.backend.client()).remove(name, trial=True)
-    is_member = _is_removable_via_cluster(context, name)
+    is_member, is_erased = _is_removable_via_cluster(context, name), True
     if is_member and not context.dry_run:
         _dismiss(context, name)
     else:
         if not context.dry_run:
-            _stop(context, name, ha_cf, is_off=is_off or context.force)
+            is_erased = _stop(context, name, ha_cf, is_off=is_off or context.force)
         elif context.backend.live and not is_member:
             context.warning(
                 f"without --dry-run, this command first stops {name} over ssh. The dry run has not checked "
@@ -258,6 +263,7 @@ def _remove(context: ProcedureContext, name: str, *, is_off: bool) -> None:
     if not context.dry_run:
         context.info(f"{name} is stopped and no longer has a vote")
     _remove_traces(context, name)
+    return is_erased
 
 
 def _remove_traces(context: ProcedureContext, name: str) -> None:
@@ -356,18 +362,18 @@ def _addresses(context: ProcedureContext, name: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _stop(context: ProcedureContext, name: str, ha_cf: str, *, is_off: bool) -> None:
-    """Stop the cluster services on a node and prevent them from starting again.
+def _stop(context: ProcedureContext, name: str, ha_cf: str, *, is_off: bool) -> bool:
+    """Stop the cluster services on a node and prevent them from starting again. Return whether its keys were deleted.
 
-    Raise ProcedureError if they may still be running.
+    Raise ProcedureError if the services may still be running.
     """
     on_corosync = local_corosync.is_engine()
     force = ["-F"] if context.force else []
     command = ["crm", *force, "cluster", "stop"] if on_corosync else ["heartbeat", "stop"]
     stopped = run_on([name], command, STOP_S_MAX, by_ssh=True)[0]
     if stopped.code:
-        _accept_unstopped(context, stopped, ha_cf, is_off=is_off)
-        return
+        _accept_unstopped(context, stopped, is_off=is_off)
+        return False
     _wait_until_gone(context, name, LEAVE_S_MAX)
     # Move ha.cf aside, or the node would rejoin at its next boot.
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
@@ -376,18 +382,16 @@ def _stop(context: ProcedureContext, name: str, ha_cf: str, *, is_off: bool) -> 
     paths = (*deleted, "--", ha_cf, *retired_paths(directories, on_corosync=on_corosync))
     aside = run_on([name], ["sh", "-c", script, "sh", *map(str, paths)], FILE_S_MAX)[0]
     if aside.code:
-        context.warning(
-            f"{name}: {command_error_text(aside)}; remove {ha_cf} on that node, "
-            "or it will rejoin the cluster at its next start"
-        )
-        return  # A node that can still start must be able to reach the others.
+        context.warning(f"{name}: cannot remove {ha_cf} and the keys: {command_error_text(aside)}")
+        return False  # A node that can still start must be able to reach the others.
     record = str(directories.config / firewalld.RECORD)
     closed = run_on([name], ["sh", "-c", firewalld.CLOSE, "sh", record], FILE_S_MAX)[0]
     if closed.code:
         context.warning(f"{name}: cannot close the cluster's ports in firewalld: {command_error_text(closed)}")
+    return True
 
 
-def _accept_unstopped(context: ProcedureContext, stopped: NodeResult, ha_cf: str, *, is_off: bool) -> None:
+def _accept_unstopped(context: ProcedureContext, stopped: NodeResult, *, is_off: bool) -> None:
     """Decide whether removal may continue for a node that could not be stopped.
 
     It may continue only if the node is offline and declared powered off. Otherwise, raise ProcedureError.
@@ -399,11 +403,7 @@ def _accept_unstopped(context: ProcedureContext, stopped: NodeResult, ha_cf: str
     if not is_off:
         ways = "if the node is running, run 'crm cluster leave' on it; if it is powered off, use --powered-off"
         raise ProcedureError(f"{text}; it was not removed: {ways}")
-    context.warning(
-        f"{text}. Make sure that it is powered off, because the cluster may start its resources "
-        f"elsewhere. Before you power it on again, remove {ha_cf} from its disk, or it will rejoin the "
-        "cluster"
-    )
+    context.warning(f"{text}. Make sure that it is powered off, because the cluster may start its resources elsewhere")
     confirm_forced_removal(context.backend, name)
 
 

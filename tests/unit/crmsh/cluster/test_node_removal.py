@@ -65,7 +65,6 @@ def test_forced_removal_of_an_unreachable_node_prints_instructions(cib: Path, mo
     assert 'uname="beta"' in ran.cib
     ran = run(cib, "cluster remove --force beta")
     assert "Make sure that it is powered off" in ran.err
-    assert f"remove {root}/ha.d/ha.cf from its disk" in ran.err
     assert 'uname="beta"' not in ran.cib
     assert (root / "alpha/ha.d/ha.cf").read_text() == "node alpha gamma\nbcast eth0\n"
 

@@ -23,6 +23,8 @@ def nodes(monkeypatch, tmp_path):
     (nodes.directories.config / "ha.cf").write_text("node n1 n2 n3\nbcast eth0\n")
     nodes.at_stop = []
     nodes.on("authorized_keys")
+    nodes.rotations = []
+    monkeypatch.setattr("host.setup.removed_node_keys.rotate_key", lambda *given: nodes.rotations.append(given))
 
     def note_stop(name):
         document = nodes.cluster.controller("n1").document
@@ -138,3 +140,18 @@ def test_a_member_that_cannot_write_its_node_list_is_reported(nodes, line):
 
     working, nodes.cluster.take_files = nodes.cluster.take_files, take_files
     assert "n2: No space left" in nodes.crm(f"cluster {line}").err
+
+
+@pytest.mark.parametrize(
+    ("change", "obstacle"),
+    [("", ""), ("configure property no-quorum-policy=ignore", "could start the resources")],
+)
+def test_the_key_is_rotated_unless_the_unreachable_node_could_then_run_alone(nodes, change, obstacle):
+    if change:
+        nodes.crm(change, force=True)
+    nodes.cluster.crash_and_view("n2")
+    nodes.cluster.run(3000)
+    nodes.unreachable.add("n2")
+    result = nodes.crm("cluster remove -y --powered-off n2")
+    assert (obstacle or "n2 cannot rejoin") in result.err
+    assert len(nodes.rotations) == (0 if obstacle else 1)
