@@ -335,7 +335,6 @@ def declining():
 @pytest.mark.parametrize(
     ("steps", "line", "effect"),
     [
-        ("maint nodestop", "maintenance off", "fence {host}"),
         ("maint stop", "configure property maintenance-mode=false", "stop app on {host}"),
         ("nodemaint standby", "node ready {host}", "move app from {host}"),
         ("rscmaint param", "maintenance off app", "restart app on {host}"),
@@ -393,7 +392,8 @@ def test_move_is_refused_while_a_stopped_node_keeps_the_promoted_role():
 
 def test_wait_includes_actions_that_the_dc_withholds_for_a_remote_node():
     case = after("remote idle maint nodestop")
-    assert "r1 was fenced" in fails(case, "maintenance off", wait=True)
+    assert "would fence r1" in fails(case, "maintenance off", wait=True)
+    assert "r1 was fenced" in fails(case, "maintenance off", wait=True, force=True)
     assert nodes(case) == ["b"]
 
 
