@@ -109,6 +109,18 @@ def _distinct_instances(cib: Element) -> dict[str, tuple[str, bool]]:
     return found
 
 
+def loses_ability_to_stop(change: WorkingCopy) -> bool:
+    """Return whether a change that asks for removed resources to stop also enables fencing without a fence device."""
+    options = cluster_options(change.document)
+    if options.maintenance_mode or not options.stop_removed_resources:
+        return False
+    return _lacks_fence_device(change.document) and not _lacks_fence_device(Document(change.base))
+
+
+def _lacks_fence_device(document: Document) -> bool:
+    return cluster_options(document).stonith_enabled and not fencing_devices(document)
+
+
 def left_running(names: Collection[str], change: WorkingCopy, plan: list[PlannedStep]) -> list[str]:
     """Return the removed resources that the cluster's plan for the new configuration does not stop."""
     stopped = {base_name(step.subject) for step in plan if step.action == "stop" and not step.blocked}
@@ -159,7 +171,7 @@ def _cause(left: list[str], after: Document) -> str:
         return "because of stop-removed-resources=false"
     if options.maintenance_mode:
         return "until maintenance-mode ends"
-    if options.stonith_enabled and not fencing_devices(after):
+    if _lacks_fence_device(after):
         return (
             "because the cluster does not stop resources while stonith-enabled is true and no fence device "
             "is configured"

@@ -120,6 +120,8 @@ class Review:
         running = [*self.removals.running, *self.removals.released] if self.removals else []
         if self._checks is not None and self._checks.stops_all_removed:
             return running
+        if running and removals.loses_ability_to_stop(self.change):
+            return running
         return [name for name in running if name not in self._left_by_commit]
 
     @cached_property

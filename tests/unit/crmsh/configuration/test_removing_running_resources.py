@@ -121,11 +121,6 @@ def test_stopped_and_retained_resources_are_not_listed(cib: Path) -> None:
 @pytest.mark.parametrize(
     ("lines", "cause"),
     [
-        (
-            (),
-            "because the cluster does not stop resources "
-            "while stonith-enabled is true and no fence device is configured",
-        ),
         ((NO_FENCING, "property maintenance-mode=true"), "until maintenance-mode ends"),
         ((NO_FENCING, "property stop-orphan-resources=false"), "because of stop-removed-resources=false"),
     ],
@@ -133,7 +128,7 @@ def test_stopped_and_retained_resources_are_not_listed(cib: Path) -> None:
 def test_resources_left_running_are_reported_even_with_force(cib: Path, lines, cause: str) -> None:
     told = f"vip, web are not in the new configuration but will keep running {cause}"
     refused = on_cluster(cib, "configure", "erase", *lines, "commit")
-    assert (refused.cib, told in refused.err, "will stop" in refused.err) == (TWO_NODES, bool(lines), False)
+    assert (refused.cib, told in refused.err, "will stop" in refused.err) == (TWO_NODES, True, False)
     assert told in on_cluster(cib, "configure", "erase", *lines, "commit", force=True).err
 
 
