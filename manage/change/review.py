@@ -18,7 +18,7 @@ from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
     from cib.values.validation_reports import Report
-    from manage.change import removals, stopping
+    from manage.change import mistyped_settings, removals, stopping
     from manage.change.removals import Removals
     from manage.configuration import bmc_ownership_check, precommit_checks
     from manage.configuration.precommit_checks import CheckPolicy
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from manage.simulation.cluster_plan import ClusterPlan
 else:
     bmc_ownership_check = on_demand("manage.configuration.bmc_ownership_check")
+    mistyped_settings = on_demand("manage.change.mistyped_settings")
     precommit_checks = on_demand("manage.configuration.precommit_checks")
     prediction = on_demand("manage.effects.prediction")
     removals = on_demand("manage.change.removals")
@@ -83,6 +84,7 @@ class Review:
                 return []
             return bmc_ownership_check.new_ownership_errors(before, after)
         found = precommit_checks.check_change(self.change, self._backend, self._checks, lambda: self.interrupts_service)
+        found = mistyped_settings.with_typing_errors(found, self.change.base, self.change.cib, self._checks.overridden)
         is_cluster = self._backend.live or self._checks.as_live or self._checks.agent_source is not None
         if is_cluster and self._left_running:
             found += removals.check_postponed_stops(self._left_running, self.change)

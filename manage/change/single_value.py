@@ -12,8 +12,10 @@ from manage.cib_backend import Backend
 from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
+    from manage.change import mistyped_settings
     from manage.configuration import precommit_checks
 else:
+    mistyped_settings = on_demand("manage.change.mistyped_settings")
     precommit_checks = on_demand("manage.configuration.precommit_checks")
 
 
@@ -24,6 +26,7 @@ def check_parameters(copy: WorkingCopy, backend: Backend, *, force: bool) -> lis
     """
     review = Review(copy, backend)
     reports = precommit_checks.check_single_change(copy, backend, lambda: review.interrupts_service)
+    reports = mistyped_settings.with_typing_errors(reports, copy.base, copy.cib)
     if not force and (errors := [each.sentence() for each in reports if each.severity == "error"]):
         advice = "Nothing was changed. To make the change regardless, use 'crm -F' or 'crm_resource --force'."
         raise ActionError(exit_codes.CONFIG, errors[0], (*errors[1:], advice))

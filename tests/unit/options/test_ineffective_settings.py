@@ -64,10 +64,11 @@ def test_custom_and_effective_settings_get_no_warning():
     )
 
 
-def test_typos_are_reported_once_and_change_no_exit_code(tmp_path, capsys, monkeypatch):
+def test_typos_are_reported_once_and_fail_only_their_own_commit(tmp_path, capsys, monkeypatch):
     (cib := tmp_path / "cib.xml").write_bytes(configured().to_bytes())
+    assert run(cib, f"configure {TYPOS}").failed
     for command in (f"configure {TYPOS}", "configure verify"):
-        ran = run(cib, command)
+        ran = run(cib, command, force=TYPOS in command)
         assert not ran.failed
         assert [ran.err.count(f"mean '{name}'?") for name in ("is-managed", "target-role", "timeout")] == [1, 1, 1]
     assert crm_verify.main(["-x", str(cib)]) == 0
