@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from cib.values.scalars import is_true, leading_integer
+from cib.values.scalars import interval_ms_or, is_true, leading_integer
 from cib.values.ticket_leases import BOOTH_DIRECTORY, EXPIRES
 from ipc.files.atomic_write import read_whole
 
@@ -38,23 +38,37 @@ def is_managed_by_booth(ticket: str, attributes: Mapping[str, str]) -> bool:
     return ("owner" in attributes and "term" in attributes) or bool(_configured_modes(ticket, None))
 
 
+def acquire_after_ms(ticket: str) -> int | None:
+    """Return how long other sites wait after a ticket's expiry, or None if booth never moves the ticket by itself."""
+    automatic = (each for each in _definitions(ticket, None) if _mode(each) != "manual")
+    return min((interval_ms_or(each.get("acquire-after")) for each in automatic), default=None)
+
+
 def _configured_modes(ticket: str, configuration: str | None) -> set[str]:
-    modes: set[str | None] = set()
+    return set(map(_mode, _definitions(ticket, configuration)))
+
+
+def _mode(settings: Mapping[str, str]) -> str:
+    return settings.get("mode", "automatic").lower()
+
+
+def _definitions(ticket: str, configuration: str | None) -> Iterator[dict[str, str]]:
+    """Yield a ticket's settings from each of booth's files that defines the ticket."""
     for path in DIRECTORY.glob("*.conf"):
         if configuration in (None, path.stem):
             with suppress(OSError):
-                modes.add(_modes(read_whole(str(path), _BYTES_MAX).decode(errors="replace")).get(ticket))
-    return {each for each in modes if each is not None}
+                tickets = _tickets(read_whole(str(path), _BYTES_MAX).decode(errors="replace"))
+                if ticket in tickets:
+                    yield tickets[ticket]
 
 
-def _modes(text: str) -> dict[str, str]:
-    """Return the mode of each ticket in a booth.conf."""
-    modes, ticket = dict[str, str](), ""
+def _tickets(text: str) -> dict[str, dict[str, str]]:
+    """Return the settings of each ticket in a booth.conf."""
+    tickets, settings = dict[str, dict[str, str]](), dict[str, str]()
     for line in text.splitlines():
         key, _, value = (part.strip().strip("\"'") for part in line.partition("#")[0].partition("="))
         if key == "ticket":
-            ticket = value
-            modes[ticket] = modes.get("__defaults__", "automatic")
-        elif key == "mode":
-            modes[ticket] = value.lower()
-    return modes
+            settings = tickets[value] = dict(tickets.get("__defaults__", {}))
+        else:
+            settings[key] = value
+    return tickets

@@ -1,13 +1,15 @@
-"""Finds the nodes that a change would get fenced, although it does not ask for fencing."""
+"""Finds the nodes that a change would get fenced, or that it would wrongly treat as down."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from cib.configuration import cluster_options, fenceable_nodes, remote_nodes
+from cib.configuration import cluster_options, fenceable_nodes, nodes, remote_nodes
 from cib.document import Document
 from cib.tree.xml import Element, finder, to_line
+from cib.typed_views.status_view import node_states
+from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.scalars import is_true
 from cib.values.validation_reports import Report
 from ipc.status_notices import REMOTE_UNREACHABLE, Topic
@@ -47,17 +49,17 @@ def fencing_errors(
     """
     document = Document(before)
     remotes = set(remote_nodes(document))
-    nodes = set(fenceable_nodes(document))
+    checked = set(fenceable_nodes(document))
     fenced = {step.subject: step.text for step in effects.steps if step.action == "fence"}
     if not ends_maintenance(before, after):
-        nodes &= remotes
+        checked &= remotes
     elif remotes and cluster_options(Document(after)).stonith_enabled:
         silent = {name for each in topics() if each.code == REMOTE_UNREACHABLE for name in each.subjects}
         if silent and not (status := effects.states_after.status).summary.maintenance_mode:
             resumed = (each.name for each in status.nodes if each.name in silent and not each.maintenance)
             fenced |= {name: f"fence {name}, which does not answer" for name in resumed}
     if fenced:
-        nodes -= {step.subject for step in effects.unchanged.steps if step.action == "fence"}
+        checked -= {step.subject for step in effects.unchanged.steps if step.action == "fence"}
     advice = (
         "Bring the node back first. If it is powered off, run 'stonith_admin --confirm={}'. "
         "To have it fenced, use 'crm -F'"
@@ -65,7 +67,32 @@ def fencing_errors(
     return [
         Report("node.fenced", "error", f"after this change, the cluster would {text}. {advice.format(name)}")
         for name, text in fenced.items()
-        if name in nodes
+        if name in checked
+    ]
+
+
+def missing_node_errors(before: Element, after: Element, effects: PredictedEffects) -> list[Report]:
+    """Return an error for each missing node that may run resources which the end of maintenance would start.
+
+    Without fencing, the cluster assumes that a missing node is down. In maintenance, that node stops nothing.
+    """
+    document = Document(after)
+    if not ends_maintenance(before, after) or cluster_options(document).stonith_enabled:
+        return []
+    starts = (each for each in effects.steps if each.action in ("start", "promote") and not each.blocked)
+    if not (names := ", ".join(dict.fromkeys(each.subject for each in starts))):
+        return []
+    seen = {each.uname for each in node_states(Document(before))}
+    reported = {each.uname for each in nodes(document) if each.attributes.get(LEFT_RUNNING)}
+    return [
+        Report(
+            "node.missing",
+            "error",
+            f"after this change, the cluster would start {names}, which may still run on the missing node {each.name}. "
+            f"Bring the node back first. If it is powered off, run 'stonith_admin --confirm={each.name}'",
+        )
+        for each in effects.states_before.status.nodes
+        if each.kind == "cluster" and (each.missing or each.name not in seen) and each.name not in reported
     ]
 
 

@@ -42,9 +42,9 @@ class ChangeRejected(Failure):
 
 
 def reject_fencing(review: Review) -> None:
-    """Raise Failure if a change would get a node fenced. This is for commands that cannot ask about errors."""
-    if review.caused_fencing:
-        first, *others = (each.sentence() for each in review.caused_fencing)
+    """Raise Failure if a change has `Review.hazards`. This is for commands that cannot ask about errors."""
+    if review.hazards:
+        first, *others = (each.sentence() for each in review.hazards)
         raise Failure(exit_codes.CONFIG, first, tuple(others))
 
 

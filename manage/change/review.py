@@ -10,7 +10,7 @@ from cib.errors import CibError
 from cib.tree.xml import Element, to_line
 from ipc.lazy_import import on_demand
 from ipc.status_notices import Topic
-from manage.change.caused_fencing import fencing_errors, may_cause_fencing
+from manage.change.caused_fencing import fencing_errors, may_cause_fencing, missing_node_errors
 from manage.change.instance_layout import may_remove_instances
 from manage.cib_backend import Backend, BackendError
 from manage.common.error_conversion import client_errors_as
@@ -18,7 +18,7 @@ from manage.configuration.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
     from cib.values.validation_reports import Report
-    from manage.change import mistyped_settings, removals, stopping
+    from manage.change import connection_prerequisites, mistyped_settings, removals, stopping, ticket_risks
     from manage.change.removals import Removals
     from manage.configuration import bmc_ownership_check, precommit_checks
     from manage.configuration.precommit_checks import CheckPolicy
@@ -27,18 +27,20 @@ if TYPE_CHECKING:
     from manage.simulation.cluster_plan import ClusterPlan
 else:
     bmc_ownership_check = on_demand("manage.configuration.bmc_ownership_check")
+    connection_prerequisites = on_demand("manage.change.connection_prerequisites")
     mistyped_settings = on_demand("manage.change.mistyped_settings")
     precommit_checks = on_demand("manage.configuration.precommit_checks")
     prediction = on_demand("manage.effects.prediction")
     removals = on_demand("manage.change.removals")
     stopping = on_demand("manage.change.stopping")
+    ticket_risks = on_demand("manage.change.ticket_risks")
 
 
 class Review:
     """The verdict on a change, which is the same for every interface.
 
     The base of `change` is the current CIB, with its status. A caller that already has the plan of that CIB passes it
-    as `plan`. Without `checks`, the only problems are a BMC that would fence the wrong node, and `caused_fencing`.
+    as `plan`. Without `checks`, the only problems are a BMC that would fence the wrong node, and `hazards`.
     If `backend` is a complete copy of a running cluster's CIB, pass the `topics` of the DC's status notices.
     """
 
@@ -60,16 +62,29 @@ class Review:
     @cached_property
     def problems(self) -> list[Report]:
         """The errors and warnings that the change introduces. Earlier errors are repeated as warnings."""
-        return [*self._configuration_problems(), *self.caused_fencing]
+        return [*self._configuration_problems(), *self.hazards]
 
     @cached_property
-    def caused_fencing(self) -> list[Report]:
-        """An error for each node that the change would get fenced. A CIB that ACLs filter allows no prediction."""
+    def hazards(self) -> list[Report]:
+        """An error for each node that the change would get fenced, and for each way to run a resource twice.
+
+        A CIB that ACLs filter allows no prediction.
+        """
         before, after = self.change.base, self.change.cib
-        is_cluster = self._backend.live or self._known_topics is not None
-        if not (is_cluster and may_cause_fencing(before, after)) or self._backend.is_filtered() or self.effects is None:
+        if not (self._backend.live or self._known_topics is not None):
             return []
-        return fencing_errors(before, after, self.effects, self._topics)
+        may_fence, has_tickets = may_cause_fencing(before, after), _has_tickets(before) or _has_tickets(after)
+        if not (may_fence or has_tickets) or self._backend.is_filtered() or (effects := self.effects) is None:
+            return []
+        found = []
+        if may_fence:
+            found += fencing_errors(before, after, effects, self._topics)
+            found += missing_node_errors(before, after, effects)
+            found += connection_prerequisites.prerequisite_errors(before, after, effects)
+        if has_tickets:
+            found += ticket_risks.expiry_errors(self.change, effects)
+            found += ticket_risks.overlap_errors(self.change, effects)
+        return found
 
     def _topics(self) -> Iterable[Topic]:
         if self._known_topics is not None:
@@ -192,6 +207,10 @@ class Review:
         except CibError:
             return None
         return effects
+
+
+def _has_tickets(cib: Element) -> bool:
+    return cib.find("configuration/constraints/rsc_ticket") is not None
 
 
 def _possible_fence_devices(cib: Element) -> list[str]:

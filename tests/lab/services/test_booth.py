@@ -54,7 +54,8 @@ def lab() -> Iterator[Lab]:
         for name, address in SITES.items():
             lab[name].run(["crm", "cluster", "wait_for_startup", "600"])
             text = CONFIGURATION.format(address=address, lab=lab.directory)
-            lab[name].run(["crm", "-w", "configure", "load", "update", "-"], stdin=text)
+            # The stop timeout exceeds the short acquire-after.
+            lab[name].run(["crm", "-F", "-w", "configure", "load", "update", "-"], stdin=text)
         yield lab
 
 
