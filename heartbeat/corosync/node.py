@@ -153,6 +153,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """The sequence number of the status message whose delivery ends the current round, or 0."""
         self._stalls_at: Milliseconds | None = None
         """The time from which the ring counts as stalled, unless a message of this node returns."""
+        self._unheard: set[Member] = set()
+        """The peers that have sent no message since the ring last stalled."""
         self._rounds = Rounds(self._timeouts.keepalive_ms)
         self._answered_at = Milliseconds(0)
         """The time at which this node last received one of its own messages, or joined the group."""
@@ -214,12 +216,14 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [(member, said[member]) for member in (self.view.members if self.view else ()) if member in said]
 
     def _silent_members(self, now: Milliseconds) -> tuple[Member, ...]:
-        """Return all peers while the ring is stalled, because it does not show which node has stopped the token."""
-        is_stalled = self._stalls_at is not None and now >= self._stalls_at
-        if self.view is None or not (is_stalled or self._silent_reported):
-            return ()
-        heard = {self._me} if is_stalled else {self._me, *self.hears}
-        return tuple(member for member in self.view.members if member not in heard)
+        """Return all peers while the ring is stalled, because it does not show which node has stopped the token.
+
+        A peer stays silent until it has sent a message. Corosync delivers this node's own messages before it reports
+        the new membership, so the end of the stall proves nothing about a peer.
+        """
+        if self._stalls_at is not None and now >= self._stalls_at:
+            self._unheard = set(self.view.members if self.view is not None else ()) - {self._me}
+        return tuple(member for member in self.view.members if member in self._unheard) if self.view else ()
 
     def _startup_wait(self, now: Milliseconds) -> NodesAwaited:
         present = {self._name, *(member.name for member in self.hears)}
@@ -451,6 +455,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if sender == self._process:
             self._answered_at, self._has_new_ring = now, False
             self._stalls_at = None
+        self._unheard.discard(self._views.incarnation_of(sender))
         match message:
             case Unheard():
                 return []

@@ -60,6 +60,12 @@ def test_successive_partitions_spare_the_node_that_is_active_at_the_time(layout)
     assert (first, reset_by_split(case), case.failures) == (["n1"], ["n2"], {}), "\n".join(case.trace)
 
 
+def test_a_corosync_peer_stays_silent_when_the_stall_ends_before_the_new_ring_is_reported():
+    """Otherwise the holder discards its device's answers, waits for a rejoin again, and misses its window."""
+    case = settled("pair@corosync+off1")
+    assert harms(case, "plain", 2.75) == set(), "\n".join(case.trace)
+
+
 def test_a_partition_that_ended_without_a_reset_does_not_decide_the_next_one():
     case = settled("pair+off8")
     assert harms(case, "switch", 14) == set()
