@@ -5,7 +5,7 @@ The seconds of a sequence are the time between a fault's two parts. The partitio
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
 
@@ -148,6 +148,16 @@ def _arbiter_returns(cluster: Infrastructure, node: str, *, is_first: bool, for_
     _race(cluster)
 
 
+def _for_one_node(script: Callable[..., Iterator[None]], *, is_first: bool) -> Outage:
+    """Return a fault of the arbiter's connection to one node.
+
+    If the arbiter returns only for the node that lost the race, that node gets the vote after `initdead`. It cannot
+    distinguish its peer from a dead node, so a second reset is correct.
+    """
+    losses = 2 if script is _arbiter_returns and not is_first else 1
+    return Outage(partial(script, is_first=is_first, for_all=False), losses=losses)
+
+
 def _with_passive(faults: dict[str, Outage]) -> dict[str, Outage]:
     on_passive = {f"{name}-passive": replace(each, on_passive=True) for name, each in faults.items()}
     return faults | on_passive
@@ -177,7 +187,7 @@ ARBITER_RACES = {
     for order, is_first in (("before", True), ("after", False))
     for name, outage in {
         f"arbiter-{verb}-{order}": Outage(partial(script, is_first=is_first)),
-        **_with_passive({f"vote-{verb}-{order}": Outage(partial(script, is_first=is_first, for_all=False))}),
+        **_with_passive({f"vote-{verb}-{order}": _for_one_node(script, is_first=is_first)}),
     }.items()
 }
 """The faults that need an arbiter or quorum device. Those named `vote-` affect its connection to one node only."""
