@@ -22,6 +22,7 @@ from cib.values.attribute_names import attribute_id, transient_place
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
 from ipc.immediate_monitor import IMMEDIATE_MONITOR, to_attribute
+from ipc.operation_advice import ADVICE
 from ipc.text.integer_parsing import is_signed_number
 from ipc.tolerated_failures import TOLERATED_FAILURES, ToleratedFailures
 
@@ -89,6 +90,8 @@ class HistoryResource(msgspec.Struct, frozen=True):
     """Empty for resource classes that have no providers."""
     type: str
     container: str = ""
+    advice: str | None = None
+    """The agent's advised timeouts and intervals. None leaves the recorded advice unchanged."""
 
 
 class OperationRecord(msgspec.Struct, frozen=True):
@@ -249,6 +252,8 @@ def _names_of(resource: HistoryResource) -> list[tuple[str, str]]:
     values.append(("type", resource.type))
     if resource.container:
         values.append(("container", resource.container))
+    if resource.advice is not None:
+        values.append((ADVICE, resource.advice))
     return values
 
 

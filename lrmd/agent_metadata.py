@@ -1,19 +1,22 @@
-"""Extracts the reload action and the reloadable, private and unique parameters from an agent's meta-data.
+"""Extracts the reload action, the advice, and the reloadable, private and unique parameters from an agent's meta-data.
 
-The controller records them in the history as `op-force-restart` and `op-secure-params`. An OCF 1.1 agent has the action
+The controller records the parameters as `op-force-restart` and `op-secure-params`. An OCF 1.1 agent has the action
 `reload-agent` and marks parameters as `reloadable`. If an OCF 1.0 agent has the action `reload`, every parameter that
 is not `unique` is reloadable. In OCF 1.1, `reload` reloads the service itself and is unrelated to parameters.
 
 Source: OCF resource agent API 1.0 and 1.1; Pacemaker Explained, "Reloading an Agent After a Definition Change".
 """
 
+import math
 from xml.etree import ElementTree
 
 import msgspec
 
+from ipc.operation_advice import INTERVAL, PROMOTED_INTERVAL, format_advice
 from ipc.text.integer_parsing import is_number
 from lrmd.action_types import RELOADS
 from lrmd.messages import AgentTraits
+from ocf.lib.durations import parse_seconds
 
 LEGACY_RELOAD = "reload"
 RELOAD = "reload-agent"
@@ -65,7 +68,24 @@ def describe(metadata: str) -> ParsedMetadata:
     if not private:
         private = tuple(_name(each) for each in parameters if _name(each) in _SECRETS_BY_CUSTOM)
     unique = tuple(_name(each) for each in parameters if _is_set(each, "unique") or each.get("unique-group"))
-    return ParsedMetadata(AgentTraits(restart, private, unique or msgspec.UNSET), reload, "reload" in actions)
+    traits = AgentTraits(restart, private, unique or msgspec.UNSET, _advice(root, reload))
+    return ParsedMetadata(traits, reload, "reload" in actions)
+
+
+def _advice(root: ElementTree.Element, reload: str) -> str:
+    """Return the longest timeout of each action, and the first interval of each role's basic monitor."""
+    advice: dict[str, int] = {}
+    for action in root.iter("action"):
+        name = action.get("name", "")
+        advice[name] = max(advice.get(name, 0), _seconds(action, "timeout"))
+        if name == "monitor" and action.get("depth", "0") == "0" and (interval := _seconds(action, "interval")):
+            is_promoted = action.get("role", "").lower() in ("promoted", "master")
+            advice.setdefault(PROMOTED_INTERVAL if is_promoted else INTERVAL, interval)
+    return format_advice({**advice, RELOAD: advice.get(reload, 0) if reload else 0})
+
+
+def _seconds(action: ElementTree.Element, attribute: str) -> int:
+    return math.ceil(parse_seconds(action.get(attribute, "").strip().lower()) or 0)
 
 
 def _name(parameter: ElementTree.Element) -> str:

@@ -72,12 +72,13 @@ from lrmd.events import (
 from lrmd.executor import Executor
 from lrmd.exit_code_mapping import to_ocf
 from lrmd.failed_service_logs import log_command, read_log, whole_lines
-from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
+from lrmd.messages import AgentName, AgentTraits, ControllerToExecutor, OcfExit, Operation, OperationStatus
 from lrmd.metadata_cache import LIMIT_S, MetadataCache, is_metadata_run
 from lrmd.saved_secrets import SavedSecrets
 from lrmd.saved_state_files import RunDirectory
 from lrmd.supervisor_link import SupervisorLink
 from lrmd.target_watcher import TargetWatcher
+from lrmd.unit_advice import request_advice, split_advice
 from lrmd.watch_lines import request_watch_lines, split_watch_lines
 from ocf.lib import process_table
 
@@ -277,6 +278,7 @@ class ExecutorDaemon:
                 end.standard or operation.agent.standard, operation.action, exit_code, end.output, end.errors
             )
         errors, watch_lines = split_watch_lines(end.errors, operation)
+        errors, advice = split_advice(errors, end.standard or operation.agent.standard)
         if self._containers.is_hosted(operation.resource):
             watch_lines = (NOTHING,)  # `HostedContainers` already holds the pidfd of its init process.
         event = AgentExited(
@@ -289,6 +291,7 @@ class ExecutorDaemon:
             exec_ms=end.exec_ms,
             started_at=end.started_at,
             ended_at=end.ended_at,
+            traits=None if advice is None else AgentTraits(advice=advice),
             watch_lines=watch_lines,
         )
         if operation.container and self._waits_for_container(event, operation):
@@ -360,7 +363,7 @@ class ExecutorDaemon:
         def on_loaded() -> None:
             traits = self._traits.traits(agent)
             lines = error_lines(sources, operation, traits) if sources else ()
-            recorded = traits if _needs_traits(operation) else None
+            recorded = traits if _needs_traits(operation) else event.traits
             self._handle(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
 
         if not _needs_traits(operation):
@@ -499,7 +502,8 @@ class ExecutorDaemon:
                 )
                 self._handle(answer)
                 return
-            self._processes.spawn(effect.run_id, request_watch_lines(prepared, operation), _output_bytes(operation))
+            launch = request_advice(request_watch_lines(prepared, operation))
+            self._processes.spawn(effect.run_id, launch, _output_bytes(operation))
         except AgentNotFound as error:
             self._handle(AgentNotRun(effect.run_id, error.exit_code, error.status, str(error), now))
         except OSError as error:

@@ -2,7 +2,8 @@
 
 from enum import Enum
 
-from lrmd.messages import Operation
+from ipc.operation_advice import parse_advice
+from lrmd.messages import Operation, latest_advice
 from lrmd.resource_state import ResourceQueue
 from lrmd.stale_request_filter import Refusal
 
@@ -15,7 +16,8 @@ SELF_PROBE_KEY = "0:0:7:probed-by-the-executor"
 
 def stop_of(resource: ResourceQueue, default_timeout_ms: int) -> Operation:
     """Return the operation with which the executor stops a resource without a DC, built from the saved parameters."""
-    return _own(resource, "stop", resource.stop_timeout_ms or default_timeout_ms, SELF_STOP_KEY)
+    advised_ms = parse_advice(latest_advice(resource.history.values()) or "").get("stop", 0) * 1000
+    return _own(resource, "stop", resource.stop_timeout_ms or max(default_timeout_ms, advised_ms), SELF_STOP_KEY)
 
 
 def probe_of(resource: ResourceQueue, timeout_ms: int) -> Operation:

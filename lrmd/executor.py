@@ -433,7 +433,7 @@ class Executor:
         is_unchanged = state == (recurring.last_exit_code, recurring.last_status, recurring.tolerated)
         recurring.last_exit_code, recurring.last_status, recurring.tolerated = state
         earlier_targets, recurring.targets = recurring.targets, outcome.watch_lines if recurring.is_healthy else ()
-        if is_unchanged:
+        if is_unchanged and not resource.has_other_advice(recurring, outcome.traits):
             if recurring.targets != earlier_targets:
                 self._registry.save(resource)
             return

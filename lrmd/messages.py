@@ -1,5 +1,6 @@
 """The messages between the controller (crmd) and the executor (lrmd)."""
 
+from collections.abc import Iterable
 from enum import IntEnum
 
 import msgspec
@@ -109,7 +110,7 @@ def inner_name(name: str) -> tuple[str, str]:
 
 
 class AgentTraits(msgspec.Struct, frozen=True):
-    """The parameters that an agent's meta-data declares as non-reloadable, private or unique."""
+    """The parameters that an agent's meta-data declares as non-reloadable, private or unique, and its advice."""
 
     restart_parameters: tuple[str, ...] | None = None
     """The parameters whose change requires a restart. None if the agent cannot reload at all."""
@@ -117,6 +118,8 @@ class AgentTraits(msgspec.Struct, frozen=True):
     """The parameters that hold secrets."""
     unique_parameters: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """The parameters that identify the object that the resource controls. Omitted if there are none."""
+    advice: str | msgspec.UnsetType = msgspec.UNSET
+    """The advised timeouts and intervals, as in `ipc.operation_advice`. Release 1.2 omits the field."""
 
 
 # crmd -> lrmd
@@ -257,6 +260,11 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
         return self.status is OperationStatus.DONE and self.exit_code in codes
 
     @property
+    def advice(self) -> str | None:
+        """The advice of the agent or unit, or None if this result does not report it."""
+        return self.traits.advice if self.traits is not None and isinstance(self.traits.advice, str) else None
+
+    @property
     def succeeded(self) -> bool:
         """Whether the agent completed with exit code 0."""
         return self.answered(OcfExit.OK)
@@ -271,6 +279,12 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     def was_cancelled(self) -> bool:
         """Whether the operation was cancelled instead of being run."""
         return self.status is OperationStatus.CANCELLED
+
+
+def latest_advice(results: Iterable[Finished]) -> str | None:
+    """Return the advice of the newest result that reports any, or None."""
+    reporting = [each for each in results if each.advice is not None]
+    return max(reporting, key=lambda each: (each.changed_at, each.call_id)).advice if reporting else None
 
 
 class Accepted(msgspec.Struct, frozen=True, tag=True):

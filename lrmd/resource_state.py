@@ -14,6 +14,7 @@ from lrmd.events import SavedJob, SavedRecurring, SavedResource, StartParameters
 from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import (
     AgentName,
+    AgentTraits,
     Cancel,
     Finished,
     OcfExit,
@@ -166,6 +167,13 @@ class ResourceQueue:
     def is_stuck(self) -> bool:
         """Whether the running agent was reported as failed but could not be killed."""
         return self.running is not None and self.running.reported
+
+    def has_other_advice(self, recurring: Recurring, traits: AgentTraits | None) -> bool:
+        """Return whether a healthy monitor's advice differs from its last report, as after an edit of the unit."""
+        reported = self.history.get((*recurring.key, True))
+        if traits is None or reported is None or not recurring.is_healthy:
+            return False
+        return isinstance(traits.advice, str) and traits.advice != reported.advice
 
     def update_definition(self, operation: Operation) -> None:
         """Remember the agent and parameters of the resource's latest operation.

@@ -14,6 +14,7 @@ from crmd.member.executor_requests import ExecutorRequests
 from crmd.outbox import Outbox
 from crmd.timers import Timer, TimerOwner
 from heartbeat.messages import Reset
+from ipc.operation_advice import advised_timeout_ms, parse_advice
 from ipc.text.integer_parsing import is_number
 from lrmd.action_types import RELOAD_SERVICE, announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
@@ -54,12 +55,14 @@ class ActiveResources:
         self._awaited: dict[str, None] = {}
         self._inside: dict[str, set[str]] = {}
         """The resources that have run in each container."""
+        self._advised_stop_ms: dict[AgentName, int] = {}
 
     def table(self, table: ResourceTable) -> None:
         """Rebuild the list of active resources from the resource states that lrmd has reported."""
         self._promoted = set()
         for state in table.resources:
             for result in sorted(state.history, key=lambda done: done.call_id):
+                self._note_advice(result)
                 self._note_role(result)
                 self._note_arrival(result)
         newest: dict[str, Operation] = {}
@@ -80,6 +83,7 @@ class ActiveResources:
 
     def finished(self, result: Finished) -> None:
         """Update a resource's state from an operation result."""
+        self._note_advice(result)
         self._note_role(result)
         self._note_arrival(result)
         operation = result.operation
@@ -99,6 +103,10 @@ class ActiveResources:
             operation.action == "monitor" and result.answered(OcfExit.OK, OcfExit.RUNNING_PROMOTED)
         ):
             self._operations.setdefault(name, operation)
+
+    def _note_advice(self, result: Finished) -> None:
+        if result.advice is not None:
+            self._advised_stop_ms[result.operation.agent] = advised_timeout_ms(parse_advice(result.advice), "stop")
 
     def _note_container(self, operation: Operation) -> None:
         if operation.container:
@@ -155,13 +163,13 @@ class ActiveResources:
     def stop_of(self, name: str) -> Operation:
         """Return the stop operation for an active resource, using its recorded parameters."""
         last = self._operations[name]
-        timeout = last.meta.get("CRM_meta_timeout", "")
+        timeout, advised_ms = last.meta.get("CRM_meta_timeout", ""), self._advised_stop_ms.get(last.agent, 0)
         return Operation(
             resource=name,
             agent=AgentName(last.agent.standard, last.agent.provider, last.agent.type),
             action="stop",
             interval_ms=0,
-            timeout_ms=max(DEFAULT_STOP_TIMEOUT_MS, int(timeout) if is_number(timeout) else 0),
+            timeout_ms=max(DEFAULT_STOP_TIMEOUT_MS, advised_ms, int(timeout) if is_number(timeout) else 0),
             parameters=last.parameters,
             meta={key: value for key, value in last.meta.items() if key not in ("CRM_meta_interval",)},
             transition_key=LOCAL_STOP_KEY,

@@ -6,7 +6,7 @@ they are applied. `crmd.recorded.node_ids` maps node names to IDs.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import UTC, tzinfo
 from typing import Protocol
 
@@ -64,7 +64,7 @@ from crmd.recorded.property_rules import PropertyRules
 from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
 from lrmd.action_types import CHANGES_STATE
-from lrmd.messages import AgentTraits, Finished, Operation, OperationStatus, ResourceTable
+from lrmd.messages import AgentTraits, Finished, Operation, OperationStatus, ResourceTable, latest_advice
 from pengine.graph import MAY_ARRIVE_FROM
 
 _WATCHDOG = "have-watchdog"
@@ -330,7 +330,7 @@ class CibView:
             operation.agent.type,
         )
         requests = self.delete_resource_history(name, operation.resource) if changed else []
-        return [*requests, status.record_operation(self.id_of(name), _resource(result), record)]
+        return [*requests, status.record_operation(self.id_of(name), _resource([result]), record)]
 
     def replace_history(self, name: str, table: ResourceTable) -> list[Request]:
         """Return the CIB requests that replace a node's operation history with the resource states that its executor
@@ -343,7 +343,7 @@ class CibView:
         for state in table.resources:
             results = kept(state)
             if results and not state.unknown:
-                resources.append((_resource(results[-1]), tuple(_record(name, result) for result in results)))
+                resources.append((_resource(results), tuple(_record(name, result) for result in results)))
         return list(status.replace_history(self.id_of(name), resources))
 
     def delete_resource_history(self, name: str, resource: str) -> list[Request]:
@@ -630,11 +630,12 @@ def _row(state: NodeStateView) -> NodeRow:
     return NodeRow(state.id, state.in_ccm, state.crmd, state.expected == "member", state.join == "pending")
 
 
-def _resource(result: Finished) -> status.HistoryResource:
-    operation = result.operation
+def _resource(results: Sequence[Finished]) -> status.HistoryResource:
+    operation = results[-1].operation
     agent = operation.agent
     launcher = operation.meta.get("CRM_meta_container", "")
-    return status.HistoryResource(operation.resource, agent.standard, agent.provider, agent.type, launcher)
+    advice = latest_advice(each for each in results if each.operation.agent == agent)
+    return status.HistoryResource(operation.resource, agent.standard, agent.provider, agent.type, launcher, advice)
 
 
 def _recorded_status(result: Finished) -> int:

@@ -83,7 +83,7 @@ def _check_result(result: Finished) -> None:
     if len(lines) > ERROR_LINES_MAX or any(len(line) > ERROR_LINE_LENGTH for line in lines):
         raise ValueError("the error output of a result is too long")
     if (traits := result.traits) is not None:
-        _check_texts(*(traits.restart_parameters or ()), *traits.private_parameters)
+        _check_texts(*(traits.restart_parameters or ()), *traits.private_parameters, result.advice or "")
 
 
 def _check_operation(operation: Operation) -> None:

@@ -107,6 +107,19 @@ class Systemd:
         """Return the pid of a service's main process, or 0 if the unit has none."""
         return cast("int", self._get(path, _SERVICE, "MainPID")) if unit.endswith(".service") else 0
 
+    def time_limits(self, path: str, unit: str) -> tuple[int, int, int]:
+        """Return a unit's start and stop timeouts in microseconds, and the number of phases of its stop."""
+        kind = unit.rpartition(".")[2]
+        if kind == "service":
+            start, stop = (cast("int", self._get(path, _SERVICE, f"Timeout{each}USec")) for each in ("Start", "Stop"))
+            return start, stop, 1 + sum(bool(self._get(path, _SERVICE, each)) for each in ("ExecStop", "ExecStopPost"))
+        if kind in ("mount", "socket", "swap"):
+            both = cast("int", self._get(path, f"{_NAME}.{kind.capitalize()}", "TimeoutUSec"))
+            return both, both, 1
+        manager = (_MANAGER.object_path, f"{_NAME}.Manager")  # A target waits for units, which have these defaults.
+        start, stop = (cast("int", self._get(*manager, f"DefaultTimeout{each}USec")) for each in ("Start", "Stop"))
+        return start, stop, 1
+
     def is_outdated(self, path: str) -> bool:
         """Return whether a unit's files have changed since systemd loaded them."""
         return bool(self._get(path, _UNIT, "NeedDaemonReload"))

@@ -32,6 +32,7 @@ from lrmd.systemd.unit_states import (
     started,
     stopped,
 )
+from lrmd.unit_advice import REQUEST_VARIABLE, advice_line
 from ocf.agent import AgentError, Exit
 from ocf.lib import watch
 from ocf.lib.http_client import PageError
@@ -113,7 +114,9 @@ class _Operation:
         while True:
             try:
                 with contextlib.closing(Systemd()) as systemd:
-                    return do(systemd, self._service(systemd))
+                    service = self._service(systemd)
+                    _report_advice(systemd, service)
+                    return do(systemd, service)
             except BusUnavailable as error:
                 self.waits_for = f"cannot reach systemd over the system bus: {error}"
                 time.sleep(_AGAIN_S)
@@ -329,6 +332,12 @@ class _Operation:
             f"{'the unit' if unit == self._name else unit} is {state}" for unit, state in states.items()
         )
         return states
+
+
+def _report_advice(systemd: Systemd, service: _Service) -> None:
+    if REQUEST_VARIABLE in os.environ and service.load_state == "loaded":
+        paths = {service.unit: service.path} | {unit: systemd.load(unit) for unit in service.needed}
+        sys.stderr.write(advice_line(systemd.time_limits(path, unit) for unit, path in paths.items()))
 
 
 def _main_pids(systemd: Systemd, service: _Service) -> list[int]:

@@ -8,14 +8,19 @@ _UNITS_S = {"us": 1e-6, "ms": 1e-3, "msec": 1e-3, "": 1.0, "s": 1.0, "sec": 1.0,
             "hr": 3600.0}  # fmt: skip
 
 
-def seconds(call: Call, name: str) -> float:
-    """Return a duration parameter in seconds. The unit is optional. Raise AgentError if the value is invalid."""
-    text = call.text(name).strip()
+def parse_seconds(text: str) -> float | None:
+    """Return a duration in seconds, or None if it is invalid. The unit is optional."""
     number = text.rstrip("abcdefghijklmnopqrstuvwxyz")
     try:
         value = float(number) * _UNITS_S[text[len(number) :]]
     except (ValueError, KeyError):
-        value = -1.0
-    if not 0 <= value < math.inf:
+        return None
+    return value if 0 <= value < math.inf else None
+
+
+def seconds(call: Call, name: str) -> float:
+    """Return a duration parameter in seconds. Raise AgentError if the value is invalid."""
+    text = call.text(name).strip()
+    if (value := parse_seconds(text)) is None:
         fail(Exit.NOT_CONFIGURED, f"parameter {name}: {text!r} is not a duration such as 5s or 500ms")
     return value

@@ -32,7 +32,7 @@ PARAMETERS = (
 def test_ocf_1_1_agent_reloads_parameters_marked_reloadable() -> None:
     told = describe(metadata("1.1", PARAMETERS, "start", "reload", "reload-agent"))
     assert told == ParsedMetadata(
-        AgentTraits(("user", "passwd", "mode", "config"), ("passwd",), ("config",)),
+        AgentTraits(("user", "passwd", "mode", "config"), ("passwd",), ("config",), ""),
         "reload-agent",
         reloads_service=True,
     )
@@ -40,7 +40,9 @@ def test_ocf_1_1_agent_reloads_parameters_marked_reloadable() -> None:
 
 def test_ocf_1_0_agent_reloads_all_non_unique_parameters() -> None:
     told = describe(metadata("1.0", PARAMETERS, "start", "reload"))
-    assert told == ParsedMetadata(AgentTraits(("config",), ("passwd",), ("config",)), "reload", reloads_service=True)
+    assert told == ParsedMetadata(
+        AgentTraits(("config",), ("passwd",), ("config",), ""), "reload", reloads_service=True
+    )
 
 
 @pytest.mark.parametrize(("version", "actions"), [("1.0", ("start",)), ("1.1", ("start", "reload"))])
@@ -87,7 +89,7 @@ def test_metadata_of_distribution_agents_is_parsed(
     environ = {**os.environ, "OCF_ROOT": "/usr/lib/ocf"}
     done = subprocess.run([str(agent), "meta-data"], env=environ, capture_output=True, text=True, check=True)
     traits = describe(done.stdout).traits
-    assert traits == AgentTraits(restart, private, restart or ("ip",))
+    assert traits == AgentTraits(restart, private, restart or ("ip",), "")
 
 
 class Cached:
@@ -121,7 +123,7 @@ def test_metadata_is_cached_until_the_agent_file_changes(tmp_path: Path) -> None
     assert is_metadata_run(world.learn())
     assert world.cache.traits(AGENT) is None
     world.answer(metadata("1.0", PARAMETERS, "reload"))
-    assert world.cache.traits(AGENT) == AgentTraits(("config",), ("passwd",), ("config",))
+    assert world.cache.traits(AGENT) == AgentTraits(("config",), ("passwd",), ("config",), "")
 
 
 def test_waiters_are_notified_of_success_and_failure(tmp_path: Path) -> None:
