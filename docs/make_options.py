@@ -63,8 +63,8 @@ OPERATIONS = """\
 ## Operation attributes
 
 ```sh
-crm configure op_defaults timeout=60s  # the default for all operations
-crm configure operations db            # prints the effective values and the agent's recommendations
+crm configure operations db              # prints the effective timeouts and monitors
+crm configure op_defaults on-fail=block  # a default for all operations
 ```
 
 `interval`, `role` and `enabled` must be set on the operation itself. They have no effect in `op_defaults`.

@@ -10,6 +10,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from ipc.operation_advice import Advice
+
 RSC_OP = "rsc_op"
 """The action kind for a resource operation, which runs on `node_name`, possibly through `router_node`."""
 PSEUDO_EVENT = "pseudo_event"
@@ -138,3 +140,5 @@ class Graph(msgspec.Struct, array_like=True):
     """The IDs of the primitives that a failure has blocked, as with `on-fail=block`."""
     stop_times: dict[str, dict[str, int]] = {}
     """By node and resource, the milliseconds that a lost node may need for a stop. See `wire.Schedule.lost`."""
+    advice: dict[str, Advice] = {}
+    """The agents' advice with which the graph was computed. See `ClusterState.advice`."""

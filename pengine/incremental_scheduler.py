@@ -5,7 +5,8 @@ settled if it needs no actions and produces no notices. The next run skips it un
 
 - Its resources, constraints and histories are compared by identity, which `ClusterState.apply` preserves. Its fail
   counts and promotion scores are compared by value.
-- A change of options, defaults, tags, tickets, configured nodes or quorum forces a full run. So does a ticket's expiry.
+- A change of options, defaults, tags, tickets, configured nodes, quorum or the agents' advice forces a full run. So
+  does a ticket's expiry.
 - Node states are compared as the run computes them. If nodes have only become unavailable, unaffected components are
   still skipped.
 - If node load decided its placement, all other resources must be placed as before.
@@ -268,6 +269,7 @@ def _partial_state(
         halts_before_takeover=state.halts_before_takeover,
         told=state.told,
         as_run=state.as_run,
+        advice=state.advice,
     )
 
 

@@ -26,7 +26,7 @@ from pengine.document.nodes import NodeReader
 from pengine.document.nvset_parser import SetReader, attributes_of
 from pengine.document.parse_cache import ElementChanges, cached_reader
 from pengine.document.resources import ResourceReader, ResourceSection
-from pengine.document.status import StatusSectionReader
+from pengine.document.status import StatusSectionReader, combined_advice
 
 if TYPE_CHECKING:
     from cib.upgrade import in_memory_upgrade
@@ -240,6 +240,7 @@ class DocumentReader:
         section = _section(configuration, "resources")
         resources = self._resources.resources(section)
         defaults = _section(configuration, "rsc_defaults")
+        node_status = self._status.node_status(status) if status_of is None else status_of.node_status
         state = ClusterState(
             source=source,
             attributes=attributes_of(self._root),
@@ -251,12 +252,13 @@ class DocumentReader:
             resource_defaults=_block(self._defaults, defaults),
             operation_defaults=_block(self._defaults, _section(configuration, "op_defaults")),
             tickets=self._status.tickets(status) if status_of is None else status_of.tickets,
-            node_status=self._status.node_status(status) if status_of is None else status_of.node_status,
+            node_status=node_status,
             zone=self._zone,
             any_unfencing=self._resources.any_unfencing(section, defaults),
             halts_before_takeover=self._as_run and configuration is not None and self._halts_first(configuration),
             told=told,
             as_run=self._as_run,
+            advice=combined_advice(node_status) if status_of is None else status_of.advice,
         )
         if source is not None:
             _reuse_unchanged_sections(state, self.last)
@@ -285,6 +287,8 @@ def _reuse_unchanged_sections(state: ClusterState, last: ClusterState | None) ->
         state.tags = last.tags
     if state.tickets == last.tickets:
         state.tickets = last.tickets
+    if state.advice == last.advice:
+        state.advice = last.advice
     if state.node_status == last.node_status:
         state.node_status = last.node_status
 

@@ -160,7 +160,11 @@ class Worker:
             return wire.Refused(request.request, f"cannot schedule this configuration: {error}", is_invalid=True)
         # The controller does not need the details of inputs that are not in the graph.
         graph = msgspec.structs.replace(
-            outcome.graph, outside=(), suspended=suspended_in(outcome.cluster), blocked=blocked_in(outcome.cluster)
+            outcome.graph,
+            outside=(),
+            suspended=suspended_in(outcome.cluster),
+            blocked=blocked_in(outcome.cluster),
+            advice=outcome.cluster.state.advice,
         )
         graph = with_announcements(
             without_in_flight_conflicts(graph, outcome.cluster, self._decisions.components, request.busy)

@@ -10,7 +10,13 @@ from ipc.tolerated_failures import LIMIT_MAX, TOLERATED_FAILURES
 
 OPERATION_ATTRIBUTES = (
     Setting("interval", "duration", "0", "Sets how often the operation repeats (0 means that it does not repeat)"),
-    Setting("timeout", "duration", "20s", "Sets how long the operation may run before it is treated as failed"),
+    Setting(
+        "timeout",
+        "duration",
+        "",
+        "Sets how long the operation may run before it is treated as failed",
+        "The default is the timeout that the agent or systemd unit advises, but at least 20 seconds.",
+    ),
     Setting(
         "on-fail",
         "select",

@@ -27,6 +27,13 @@ RESOURCE_META = (
         "Allows the cluster to move the resources that this resource is colocated with, if this "
         "resource would otherwise have to stop",
     ),
+    Setting(
+        "default-monitor",
+        "boolean",
+        "true",
+        "Monitors the resource in each role for which no monitor is configured",
+        "This Pacekeeper extension does not apply to fence devices.",
+    ),
     without_effect(
         Setting("description", "string", "", "Holds a free-text comment"),
         "to show a description in the status, put description=TEXT before `params` and `meta`",
@@ -51,7 +58,7 @@ RESOURCE_META = (
         "immediate-monitor",
         "boolean",
         "true",
-        "Runs the configured monitor as soon as the resource's process exits or its address is removed",
+        "Runs the monitor as soon as the resource's process exits or its address is removed",
         "This Pacekeeper extension applies to systemd units, built-in agents and the containers of bundles.",
     ),
     Setting("is-managed", "boolean", "true", "Allows the cluster to start and stop the resource"),

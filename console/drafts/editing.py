@@ -15,7 +15,7 @@ from console.drafts.constraint_forms import constraint_parts
 from console.drafts.delete_and_revert import remove
 from console.drafts.form_fields import Field, FieldGroup
 from console.drafts.forms import MetadataLookup, filled, form_of, parse_element
-from console.drafts.resource_forms import free_name, new_primitive
+from console.drafts.resource_forms import free_name
 from console.drafts.text_editing import (
     add_lines,
     lines_of,
@@ -39,6 +39,7 @@ from manage.language.parsed_objects import (
     Container,
     Location,
     Order,
+    Primitive,
     Properties,
     RawXml,
 )
@@ -97,7 +98,7 @@ def open_object(copy: WorkingCopy, subject: EditTarget, known: MetadataLookup) -
     if kind == "primitive":
         agent = agent_named(subject.agent)
         name = free_name(agent.type.lower().rpartition("/")[2].replace("@", "-"), copy.names())
-        return OpenedObject(None, new_primitive(name if is_name(name) else "service", agent, known(agent)))
+        return OpenedObject(None, Primitive(name if is_name(name) else "service", agent))
     name = free_name(kind, copy.names())
     new: dict[str, ConfigurationObject] = {
         "group": Container("group", name, ()),

@@ -14,7 +14,6 @@ from console.drafts.agent_metadata import settings_of
 from console.drafts.form_fields import Field, FieldGroup, field_of, given_values, set_part, with_values
 from ipc.agent_classes import WITH_PARAMETERS
 from manage.agents.metadata import AgentMetadata
-from manage.configuration.advised_timeouts import BUILT_IN_TIMEOUT
 from manage.configuration.agents_check import CLUSTER_SUPPLIED_PARAMETERS
 from manage.language.parsed_objects import AgentSpec, AttributeSet, Container, Operation, Operations, Primitive
 
@@ -134,19 +133,6 @@ def _filled_operations(thing: Primitive, given: Mapping[str, str]) -> tuple[Oper
         if values:
             found.append(Operation(name, tuple({"interval": "0", **values}.items())))
     return tuple(found)
-
-
-def new_primitive(name: str, agent: AgentSpec, metadata: AgentMetadata | None) -> Primitive:
-    """Return a new primitive with a monitor operation and the timeouts that its agent recommends."""
-    made = []
-    for task in _USUAL:
-        advised = _advised(metadata, task)
-        timeout = advised.get("timeout", "")
-        if task == "monitor" and (metadata is None or any(each.name == "monitor" for each in metadata.actions)):
-            made.append(Operation(task, (("interval", advised.get("interval", "10s")), ("timeout", timeout or "20s"))))
-        elif interval_ms_or(timeout, 0) > interval_ms_or(BUILT_IN_TIMEOUT):
-            made.append(Operation(task, (("interval", "0"), ("timeout", timeout))))
-    return Primitive(name, agent, parts=(Operations(tuple(made)),) if made else ())
 
 
 def container_parts(thing: Container) -> list[FieldGroup]:

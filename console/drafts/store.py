@@ -121,8 +121,7 @@ class Drafts:
         def apply(approval: Approval | None, backend: Backend, order: Order, tell: ProgressCallback) -> None:
             try:
                 with _naming_conflicts():
-                    checks = CheckPolicy(monitors=backend.live)
-                    make_change(backend, copy_of(stage), checks, JobDialogue(tell, approval))
+                    make_change(backend, copy_of(stage), CheckPolicy(), JobDialogue(tell, approval))
             except ChangeRejected as error:
                 draft.rejected = stage.number, tuple(each.sentence() for each in error.review.errors)
                 raise

@@ -11,6 +11,7 @@ class PlannedOperation(msgspec.Struct, frozen=True):
     name: str
     timeout: str
     interval: str = "0s"
+    is_enabled: bool = True
 
 
 class PlannedPrimitive(msgspec.Struct, frozen=True):
@@ -115,9 +116,10 @@ def _primitive(primitive: PlannedPrimitive) -> str:
 
 def _operation(resource: str, operation: PlannedOperation) -> str:
     name = f"{resource}-{operation.name}-{operation.interval}"
+    disabled = "" if operation.is_enabled else ' enabled="false"'
     return (
         f"<op id={_quoted(name)} name={_quoted(operation.name)} interval={_quoted(operation.interval)}"
-        f" timeout={_quoted(operation.timeout)}/>"
+        f" timeout={_quoted(operation.timeout)}{disabled}/>"
     )
 
 

@@ -67,7 +67,7 @@ def convert(resource: Resource, find: FindScript, knows_status: KnowsStatus = la
         return found
     # Classic Heartbeat checked the status only before acquiring a group. A recurring monitor would restart this
     # resource endlessly.
-    operations = tuple(each for each in found.primitive.operations if each.name != "monitor")
+    operations = tuple(msgspec.structs.replace(each, is_enabled=False) for each in found.primitive.operations)
     warning = f"the script '{resource.name}' has no 'status' action, so it is started with its group but not monitored"
     return ClassicPrimitive(found.base, msgspec.structs.replace(found.primitive, operations=operations), warning)
 
@@ -134,11 +134,7 @@ def _delay(arguments: tuple[str, ...]) -> ClassicPrimitive:
 
 
 def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> ClassicPrimitive:
-    operations = (
-        PlannedOperation("start", "60s"),
-        PlannedOperation("stop", "60s"),
-        PlannedOperation("monitor", "30s", "10s"),
-    )
+    operations = (PlannedOperation("monitor", "30s", "10s"),)  # The script's unit or agent advises the other timeouts.
     positional = tuple((str(number), value) for number, value in enumerate(arguments, 1))
     base = "_".join(_id_part(word) for word in (name, *arguments[:1]))
     place = find(name)

@@ -151,7 +151,8 @@ def describe(plan: ImportPlan) -> list[str]:
         if primitive.parameters:
             lines[-1] += " params " + " ".join(f'{name}="{value}"' for name, value in primitive.parameters)
         lines[-1] += "".join(
-            f" op {op.name} interval={op.interval} timeout={op.timeout}" for op in primitive.operations
+            f" op {op.name} interval={op.interval} timeout={op.timeout}{'' if op.is_enabled else ' enabled=false'}"
+            for op in primitive.operations
         )
     lines += [f"group {group.id} {' '.join(member.id for member in group.members)}" for group in plan.groups]
     for item in plan.constraints:

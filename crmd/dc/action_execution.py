@@ -70,6 +70,7 @@ from crmd.recorded.start_retries import allow_start_retry
 from crmd.recorded.transition_actions import (
     RSC_OP,
     TransitionKey,
+    changes_advice,
     is_cancel,
     is_delete,
     leaves_unmonitored,
@@ -492,6 +493,8 @@ class Execution:
             for twin in self.ledger.twins_of(claim):
                 self.reprobing.request(*twin.key)
                 self._replan = f"the stop of {name} may also have stopped {twin.resource} on {node}"
+        if self.graph is not None and changes_advice(self.graph, result):
+            self._replan = f"{name} on {node} has reported the timeouts that its agent advises"
         self.ledger.finished(node, result)
         if requests := self.reprobing.settle_erased_failure(node, result):
             self._replan = f"the probe of {name} on {node} has decided whether its last failure still applies"

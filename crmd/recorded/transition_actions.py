@@ -8,8 +8,9 @@ import msgspec
 
 from cib.values.scalars import is_true
 from ipc.immediate_monitor import ENABLED_META
+from ipc.operation_advice import agent_key, merge_advice, parse_advice
 from ipc.text.integer_parsing import is_number
-from lrmd.messages import AgentName, Operation
+from lrmd.messages import AgentName, Finished, Operation
 from pengine.graph import CRM_EVENT, RSC_OP, Action, Graph
 
 __all__ = ["RSC_OP", "TransitionKey", "action_timeout_ms", "is_cancel", "migration_nodes", "operation_of"]
@@ -95,6 +96,15 @@ def leaves_unmonitored(graph: Graph) -> bool:
             if action.kind == RSC_OP and action.resource is not None:
                 tasks.setdefault((action.resource.id, action.node_name), set()).add(action.task)
     return any({"demote", "promote"} <= each and "monitor" not in each for each in tasks.values())
+
+
+def changes_advice(graph: Graph, result: Finished) -> bool:
+    """Return whether a result reports advised timeouts or intervals that would have changed a graph."""
+    if not result.advice:
+        return False
+    agent = result.operation.agent
+    planned = graph.advice.get(agent_key(agent.standard, agent.provider, agent.type), {})
+    return merge_advice(planned, parse_advice(result.advice)) != planned
 
 
 def probes_promotable(graph: Graph) -> bool:

@@ -17,7 +17,7 @@ from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option
 from manage.configuration.crm_verify_checks import FAILING_WARNINGS, further_reports
 from manage.configuration.pacemaker_verify_messages import classic_lines
-from manage.configuration.resources_check import check_resources, missing_monitors
+from manage.configuration.resources_check import check_resources
 from manage.configuration.values_check import INVALID_VALUE
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
@@ -60,7 +60,7 @@ def _answer(call: ToolCall) -> int:
     is_readable = not any(each.severity == "error" and each.code.startswith(("xml.", "schema.")) for each in reports)
     if is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
         copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)
-        reports += check_resources(copy, backend, whole=True) + missing_monitors(copy, whole=True)
+        reports += check_resources(copy, backend, whole=True)
     else:
         reports = [each for each in reports if each.code != INEFFECTIVE]
     invalid = any(report.severity == "error" for report in reports)

@@ -19,7 +19,6 @@ from manage.actions.move_constraints import MoveConstraint
 from manage.common.suggested_fix import advise
 from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP
 from manage.configuration.masked_secrets import owner_of
-from manage.configuration.monitors_check import check_monitors, unmonitored
 from manage.configuration.sections import is_object, resource_default_names
 from manage.simulation.inactive_resources import InactiveReason
 from manage.status.background_health_results import A_FILE, LiveResults
@@ -59,11 +58,9 @@ def all_findings(
     live = [*live, *about_recovery_policy(document), *about_masks(document, model)]
     live = [*live, *about_bmc_ownership(document), *about_power_loss(document)]
     reports = [each for each in reports if each.code != BMC_OWNERSHIP]
-    names = unmonitored(document)
-    disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None
     option = "fencing-enabled" if has_new_name else "stonith-enabled"
-    return with_owner_advice(findings(status, reports, leftovers, why, live, names, disabled, option), document)
+    return with_owner_advice(findings(status, reports, leftovers, why, live, option), document)
 
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:

@@ -349,11 +349,7 @@ class _SeedRun:
         before = len(self._observer.actions)
         self._run_until_stable(60_000, is_patient=False)
         if all(deed.name != name for deed in self._observer.actions[before:]):
-            is_promotable = self._model.primitives[name].top().settings.promotable
-            mend = (
-                f"add 'op monitor interval=10s' to {name}"
-                + (", and a second monitor with role=Promoted and a different interval") * is_promotable
-            )
+            mend = f"remove enabled=false from the monitors of {name}, and do not set default-monitor=false"
             self._observer.add_finding(
                 "unnoticed", "", name, f"{fault.text}, and no monitor detects the failure", mend, about=name
             )

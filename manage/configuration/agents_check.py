@@ -201,18 +201,18 @@ def _missing(element: Element, standard: str, provider: str, kind: str) -> Repor
 
 
 def _check_stop_timeout(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
-    """Warn if a stop operation uses a default timeout that is shorter than the agent recommends."""
+    """Warn if `op_defaults` gives a stop operation a timeout that is shorter than the agent recommends."""
     if (source.get("provider"), source.get("type")) == ("pacemaker", "remote"):
         return []  # the controller closes the connection itself, and no agent runs
     advised = next((dict(each.attributes).get("timeout") for each in metadata.actions if each.name == "stop"), None)
     operations = [each for part in (element, source) for each in descendants(part) if each.tag in ("op", "operations")]
     is_told = any(each.get("id-ref") or (each.get("name") == "stop" and each.get("timeout")) for each in operations)
     given = general_timeout(copy)
-    if advised is None or is_told or interval_ms_or(given, 0) >= interval_ms_or(advised, 0):
+    if advised is None or is_told or not given or interval_ms_or(given, 0) >= interval_ms_or(advised, 0):
         return []
     identifier = element.get("id", "")
     text = (
-        f"the default stop timeout is {given}, but the agent advises "
+        f"op_defaults sets the stop timeout to {given}, but the agent advises "
         f"{advised}{'s' if advised.isdigit() else ''}. If a stop times out, the node is fenced. Apply "
         f"the advised timeouts: run 'crm configure default-timeouts {identifier}'"
     )

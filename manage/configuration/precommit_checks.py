@@ -21,7 +21,7 @@ from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.agents_check import SHORT_TIMEOUT, AgentSource, as_warnings, check_agents
 from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP
-from manage.configuration.resources_check import check_for_cluster, check_resources, missing_monitors
+from manage.configuration.resources_check import check_for_cluster, check_resources
 from manage.configuration.secrets_check import NOT_STORED, check_secrets, check_stored_secrets
 from manage.configuration.values_check import INVALID_VALUE, check_values
 from manage.configuration.verify import verify
@@ -46,8 +46,6 @@ class CheckPolicy(Struct, frozen=True):
     """Whether to check resources against their agents."""
     relaxed: bool = False
     """Whether the errors of that check are only warnings."""
-    monitors: bool = False
-    """Whether to warn about new resources without a monitor."""
     strict_loops: bool = False
     """Whether a colocation loop is an error. Such loops work in Pacemaker, and occur in its users' scripts."""
     as_live: bool = False
@@ -121,8 +119,6 @@ def _check_resources(copy: WorkingCopy, backend: Backend, policy: CheckPolicy, *
         reports = check_resources(copy, backend, whole=whole, as_live=policy.as_live)
     if policy.relaxed:
         reports = as_warnings(reports)
-    if policy.agents and (whole or policy.monitors):
-        reports += missing_monitors(copy, whole=whole)
     reports += check_secrets(copy, backend)
     if policy.agent_source is not None:
         reports += check_stored_secrets(copy)

@@ -13,8 +13,6 @@ from ipc.lazy_import import on_demand
 from manage.cib_backend import Backend
 from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
 from manage.configuration.bundle_image_check import check_images
-from manage.configuration.monitors_check import check_monitors
-from manage.configuration.sections import configuration_in, primitives
 from manage.configuration.values_check import check_values
 from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
@@ -65,12 +63,6 @@ def check_for_file(copy: WorkingCopy, *, whole: bool = False) -> list[Report]:
     """
     reports = check_agents(copy, None, whole=whole) + check_values(copy, whole=whole)
     return [each if whole and each.code != "agent.missing" else as_warnings([each])[0] for each in reports]
-
-
-def missing_monitors(copy: WorkingCopy, *, whole: bool) -> list[Report]:
-    """Warn about resources without a monitor: all of them if `whole` is set, and otherwise the new ones."""
-    old = set() if whole else set(primitives(configuration_in(copy.base)))
-    return [report for report in check_monitors(copy.document) if report.id not in old]
 
 
 def check_remote_ordering(copy: WorkingCopy) -> list[Report]:

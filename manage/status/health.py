@@ -5,7 +5,7 @@ Each cause is reported once, with the resources that it stops. Its consequences 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -30,7 +30,6 @@ from manage.status.notice_health_checks import about_notices
 from manage.status.resource_health_checks import (
     about_failures,
     about_missing_secrets,
-    about_monitors,
     about_resources,
     about_tolerated_failures,
 )
@@ -47,7 +46,6 @@ _PASSED = (
     Finding.of(WELL, "fencing.ok", FENCED),
     Finding.of(WELL, "configuration.ok", "the configuration is valid"),
     Finding.of(WELL, "constraints.ok", "no move or ban restricts a resource"),
-    Finding.of(WELL, "monitors.ok", "every active resource has a monitor"),
 )
 
 
@@ -57,8 +55,6 @@ def findings(
     leftovers: list[MoveConstraint],
     why: Mapping[str, InactiveReason] | None = None,
     live: Sequence[Finding] = (),
-    unmonitored: Collection[str] = (),
-    disabled_monitors: Collection[str] = (),
     fencing_option: str = "stonith-enabled",
 ) -> list[Finding]:
     """Run the health checks and return all findings, the most severe first. A check that passes also produces a
@@ -67,8 +63,7 @@ def findings(
     `reports` lists the problems found in the configuration. `why` maps each unexpectedly stopped or blocked resource to
     the reason. `live` holds the results of the checks that query the nodes.
 
-    `unmonitored` names the primitives without an enabled monitor, and `disabled_monitors` those whose monitor is
-    disabled. `fencing_option` is the name that this configuration uses for the `stonith-enabled` option.
+    `fencing_option` is the name that this configuration uses for the `stonith-enabled` option.
     """
     if not status.is_known:
         return _without_dc(status, reports, live)
@@ -90,7 +85,7 @@ def findings(
     ]
     found += list(about_troubled(status, found))
     found += list(about_notices(status, idle, found, reports, live))
-    found += [*about_tolerated_failures(status), *about_monitors(status, unmonitored, disabled_monitors), *live]
+    found += [*about_tolerated_failures(status), *live]
     is_unchecked = any(each.code == "live.not-run" for each in live)
     in_maintenance = status.summary.maintenance_mode
     inconclusive = {
@@ -151,10 +146,8 @@ def _passed(status: ClusterStatus, found: list[Finding], inconclusive: Mapping[s
             continue
         if passed.check != "resources":
             yield passed
-        elif "monitors" in reporting:
-            yield Finding.of(WELL, "resources.ok", "all enabled resources were started")
         else:
-            seen_at = min((each.well_at for each in status.services if each.well_at), default=0)
+            seen_at = min((each.well_at for each in status.services if each.state == "runs"), default=0)
             yield replace(passed, well_at=seen_at)
 
 

@@ -12,8 +12,7 @@ from manage.status.health_finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Find
 Result = Literal["fail", "warn", "not-run", "pass"]
 RESULTS: dict[str, Result] = {WRONG: "fail", RISK: "warn", UNSEEN: "not-run", WELL: "pass"}
 CHECKS = (
-    "nodes", "quorum", "resources", "failures", "fencing", "configuration", "constraints", "monitors", "machines",
-    "surroundings",
+    "nodes", "quorum", "resources", "failures", "fencing", "configuration", "constraints", "machines", "surroundings",
 )  # fmt: skip
 """The checks that apply to every cluster. Others, such as `replication`, are listed only if they have a finding."""
 

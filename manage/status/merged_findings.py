@@ -30,7 +30,6 @@ BY_NODE = {
 }
 """The summary of findings that differ only in their node."""
 BY_RESOURCE = {
-    "monitors.missing": "{resources} are not monitored",
     "resources.not-running": "{resources} are not running",
     "resources.unmanaged": "{resources} are unmanaged",
 }

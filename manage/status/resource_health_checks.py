@@ -1,8 +1,8 @@
-"""Health findings about resources that are stopped, failing, unmanaged or unmonitored."""
+"""Health findings about resources that are stopped, failing or unmanaged."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
@@ -165,21 +165,6 @@ def _tolerated(resource: str, node: str, monitor: ToleratingMonitor) -> Finding:
     return Finding.of(
         RISK, code, summary, cause, remedy=advice, resources=(resource,), node=node, facts=facts, last=last
     )
-
-
-def about_monitors(status: ClusterStatus, unmonitored: Collection[str], disabled: Collection[str]) -> Iterator[Finding]:
-    """Yield a health finding for each active resource that has no enabled monitor.
-
-    `unmonitored` lists the primitives without an enabled monitor. `disabled` is the subset that has a disabled monitor.
-    """
-    active = {each.id.partition(":")[0] for top in status.resources for each in top.primitives() if each.nodes}
-    for name in unmonitored:
-        if name in active:
-            advice = advise("Add a monitor", "crm configure monitor", name, "30s")
-            if name in disabled:
-                advice = advise("Remove enabled=false from its monitor", "crm configure edit", name)
-            summary, cause = f"{name} is not monitored", "the cluster will not notice a failure"
-            yield Finding.of(RISK, "monitors.missing", summary, cause, remedy=advice, resources=(name,))
 
 
 def _unmanaged(resource: ResourceView) -> Finding:

@@ -13,6 +13,7 @@ import msgspec
 
 from cib.patchset import Patch
 from cib.values.rules import Rule
+from ipc.operation_advice import Advice
 from ipc.tolerated_failures import ToleratedFailures
 
 if TYPE_CHECKING:
@@ -165,6 +166,8 @@ class ResourceHistory(msgspec.Struct):
     entries: tuple[HistoryEntry, ...]
     last_role: str | None = None
     """The role in which the resource may still be active. It counts only while there are no entries."""
+    advice: Advice | None = None
+    """The advice that the node has reported for the resource's agent, or None."""
 
     @property
     def not_running(self) -> bool:
@@ -207,6 +210,8 @@ class NodeStatus(msgspec.Struct):
     utilization: NameValueBlock
     resources: tuple[ResourceHistory, ...]
     holds: Holds = NO_HOLDS
+    advice: tuple[tuple[str, Advice], ...] = ()
+    """The agent and advice of each history that has advice."""
 
 
 class TicketStatus(msgspec.Struct):
@@ -263,6 +268,8 @@ class ClusterState(msgspec.Struct):
 
     See docs/design/scheduler.md for the differences.
     """
+    advice: dict[str, Advice] = {}
+    """The combined advice of all nodes by `agent_key`. It lacks the agents about which no node has reported."""
 
     def apply(self, *patches: Patch) -> ClusterState:
         """Apply patches to the document in order, and return the new state.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from cib.values.scalars import leading_integer
 from cib.values.xml_element_interface import Element
 from ipc.immediate_monitor import IMMEDIATE_MONITOR, from_attribute
+from ipc.operation_advice import ADVICE, parse_advice
 from ipc.tolerated_failures import TOLERATED_FAILURES, ToleratedFailures
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 
@@ -22,6 +23,7 @@ def read_history(element: Element) -> ResourceHistory:
         shutdown_lock=leading_integer(element.get("shutdown-lock")) or None,  # 0 means that the lock was released
         entries=tuple([_history_entry(op) for op in element if op.tag == "lrm_rsc_op"]),
         last_role=element.get("last-role"),
+        advice=None if (advice := element.get(ADVICE)) is None else parse_advice(advice),
     )
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from cib.values.scalars import is_true
 from cib.values.xml_element_interface import Element
+from ipc.operation_advice import Advice, agent_key, merge_advice
 from pengine.document.cluster_state import (
     EMPTY_BLOCK,
     NO_HOLDS,
@@ -79,6 +80,7 @@ class StatusSectionReader:
             utilization=utilization,
             resources=tuple(resources),
             holds=holds,
+            advice=_advice_in(resources),
         )
 
     def _read_transient(self, element: Element) -> tuple[NameValueBlock, NameValueBlock]:
@@ -86,6 +88,26 @@ class StatusSectionReader:
 
     def _blocks(self, items: list[Element]) -> tuple[NameValueBlock, NameValueBlock]:
         return self._sets.block(items, "instance_attributes"), self._sets.block(items, "utilization")
+
+
+def combined_advice(statuses: Iterable[NodeStatus]) -> dict[str, Advice]:
+    """Return each agent's advice, combined over all nodes and resources."""
+    found: dict[str, Advice] = {}
+    for status in statuses:
+        for agent, advice in status.advice:
+            if (known := found.setdefault(agent, advice)) is not advice:
+                found[agent] = merge_advice(known, advice)
+    return found
+
+
+def _advice_in(histories: list[ResourceHistory]) -> tuple[tuple[str, Advice], ...]:
+    """Return the distinct pairs of agent and advice. Equal advice is normally the same object."""
+    distinct = {
+        (each.standard, each.provider, each.type, id(each.advice)): each.advice
+        for each in histories
+        if each.advice is not None
+    }
+    return tuple((agent_key(*key[:3]), advice) for key, advice in distinct.items())
 
 
 def _held(holds: Element, role: str) -> frozenset[tuple[str, str]]:

@@ -87,7 +87,7 @@ class Service(Struct, frozen=True):
     since: int = 0
     """The outage began at or before this time. 0 if the service is up or the time is unknown."""
     well_at: int = 0
-    """A time at or after which each monitored part last passed its monitor, or 0 if unknown."""
+    """A time at or after which each part last passed its monitor, or 0 if unknown."""
     targets: tuple[str, ...] = ()
     """The nodes on which the service is being started or promoted."""
     awaited: tuple[str, ...] = ()

@@ -367,7 +367,9 @@ class _ServiceStatus:
         )
 
     def _last_healthy_at(self) -> int:
-        """Estimate the last time at which monitors confirmed that all monitored primitives of the service were healthy.
+        """Estimate the last time at which monitors confirmed that all primitives of the service were healthy.
+
+        Return 0 if a primitive is not monitored.
 
         The time is calculated from each monitor's first run and its fixed interval. A run whose timeout has passed must
         have succeeded, because a failure or timeout would have been recorded.
@@ -385,7 +387,7 @@ class _ServiceStatus:
                     if entry.tolerated and entry.tolerated.consecutive:
                         at = entry.tolerated.last_success
                     newest[each.base_id] = max(newest.get(each.base_id, 0), at)
-        return min(newest.values(), default=0)
+        return min((newest.get(each.base_id, 0) for each, _ in self._healthy), default=0)
 
 
 def _healthy_nodes(primitive: Resource) -> list[Node]:
@@ -403,7 +405,7 @@ def _instance(primitive: Resource) -> Resource:
 
 
 def _interval_ms(primitive: Resource) -> int:
-    operations = primitive.definition.operations
+    operations = primitive.operations
     return max((each.interval_ms for each in operations if each.name == "monitor" and each.enabled), default=0)
 
 

@@ -184,7 +184,7 @@ def _expected_operations(resource: Resource, role: int) -> _Operations | None:
     on a rule.
     """
     expected: _Operations = set()
-    for operation in resource.definition.operations:
+    for operation in resource.operations:
         if operation.meta.has_rules or operation.parameters.has_rules:
             return None
         if not is_recurring(resource, operation):

@@ -29,6 +29,7 @@ def same_global_inputs(last: ClusterState, state: ClusterState) -> bool:
         and last.tickets is state.tickets
         and last.resource_defaults is state.resource_defaults
         and last.operation_defaults is state.operation_defaults
+        and last.advice == state.advice
         and last.zone is state.zone
         and last.any_unfencing == state.any_unfencing
         and last.halts_before_takeover == state.halts_before_takeover

@@ -175,6 +175,7 @@ class _Simulator:
             any_unfencing=old.any_unfencing,
             halts_before_takeover=old.halts_before_takeover,
             as_run=old.as_run,
+            advice=old.advice,
         )
 
     def _status_of(self, position: int) -> NodeStatus:

@@ -88,9 +88,7 @@ def _blocked_failure(cluster: Cluster, resource: Resource, node: Node, entry: Hi
 
     Only the history entry `entry` is checked if it is given, and otherwise the resource's whole history.
     """
-    blocking = [
-        operation for operation in resource.definition.operations if operation.attributes.get("on-fail") == "block"
-    ]
+    blocking = [operation for operation in resource.operations if operation.attributes.get("on-fail") == "block"]
     if not blocking:
         return False
     name = resource.history_id or resource.id

@@ -47,7 +47,7 @@ def add_recurring_actions(cluster: Cluster, resource: Resource) -> None:
         # again. Otherwise later actions would wait for a start that is never executed.
         key = operation_key(resource.id, "start")
         start = request(cluster, resource, key, "start", node, True)
-    for operation in [item for item in resource.definition.operations if is_recurring(resource, item)]:
+    for operation in [item for item in resource.operations if is_recurring(resource, item)]:
         if start is not None:
             _add_for_active_role(cluster, resource, start, operation)
         _add_for_stopped_role(cluster, resource, operation)
@@ -59,7 +59,7 @@ def is_recurring(resource: Resource, operation: OperationDefinition) -> bool:
         return False
     same = [
         other
-        for other in resource.definition.operations
+        for other in resource.operations
         if other.name == operation.name and other.interval_ms == operation.interval_ms
     ]
     if len(same) > 1:

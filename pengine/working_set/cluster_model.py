@@ -223,6 +223,7 @@ class Resource:
         "meta",
         "not_run",
         "occupied",
+        "operations",
         "parameter_cache",
         "parent",
         "placement",
@@ -248,6 +249,8 @@ class Resource:
         """The resource's name in the operation history, if it differs from `id`."""
         self.kind = kind
         self.definition = definition
+        self.operations = definition.operations
+        """The configured operations, followed by the default monitors."""
         self.settings = Settings()
         self.found = CurrentState()
         self.placement = Assignment(size)

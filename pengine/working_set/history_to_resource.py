@@ -199,6 +199,7 @@ def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> 
     configured = cluster.by_id.pop(history.id, None)
     resource = build_resource(cluster, definition, None, None)
     assert resource is not None
+    resource.operations = ()  # A monitor would lack the parameters.
     if was_unique:
         cluster.removed_instances[history.id] = cluster.by_id.pop(history.id)
         if configured is not None:

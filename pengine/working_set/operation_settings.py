@@ -8,6 +8,7 @@ from __future__ import annotations
 from cib.values.dates import parse_instant
 from cib.values.rules import RuleContext
 from cib.values.scalars import ValueFormatError, interval_ms_or
+from ipc.operation_advice import advised_timeout_ms
 from pengine.constants import (
     BAN,
     BLOCK,
@@ -27,9 +28,13 @@ from pengine.constants import (
 from pengine.document.cluster_state import EMPTY_BLOCK, OperationDefinition
 from pengine.document.nvset_evaluation import evaluate, merge_missing
 from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.default_operations import advice_for
 from pengine.working_set.resources import parameters_on, parse_role
 
-_DEFAULT_TIMEOUT_MS = 20_000
+_UNADVISED_START_MS = 600_000
+"""The default timeout of a start in a guest node or container, where no probe has reported the agent's advice yet."""
+_UNADVISED_PROBE_MS = 120_000
+"""The default timeout of the first probe, which reports the advice."""
 _ON_FAIL = {
     "block": BLOCK,
     "fence": FENCE,
@@ -46,8 +51,8 @@ _ON_FAIL = {
 def find_operation(
     resource: Resource, task: str, interval_ms: int, include_disabled: bool
 ) -> OperationDefinition | None:
-    """Return the first configured operation with this name and interval, or None."""
-    for operation in resource.definition.operations:
+    """Return the first operation with this name and interval, which may be a default monitor, or None."""
+    for operation in resource.operations:
         same = operation.name == task and operation.interval_ms == interval_ms
         if same and (include_disabled or operation.enabled):
             return operation
@@ -81,15 +86,29 @@ def operation_meta(
     """Return the meta attributes for an action, with the timeout in milliseconds.
 
     `operation` is the action's configured `op`, or None if it has none. The result is cached and shared by all nodes
-    and clone instances, except for fence devices, where it can differ.
+    and clone instances, except for fence devices and for starts in guest nodes, where it can differ.
     """
-    if resource.is_fence_device:
+    if resource.is_fence_device or _is_start_in_guest(task, node):
         return _operation_meta(cluster, resource, task, interval_ms, operation, node)
     key = (id(resource.definition), id(operation), task, interval_ms)
     known = cluster.operation_settings.get(key)
     if known is None:
         known = cluster.operation_settings[key] = _operation_meta(cluster, resource, task, interval_ms, operation, node)
     return known.copy()
+
+
+def _is_start_in_guest(task: str, node: Node | None) -> bool:
+    return task == "start" and node is not None and node.is_guest
+
+
+def _default_timeout_ms(cluster: Cluster, resource: Resource, task: str, interval_ms: int, node: Node | None) -> int:
+    advice = advice_for(cluster, resource)
+    if advice is None and cluster.state.as_run and not (resource.is_fence_device or resource.is_connection):
+        if _is_start_in_guest(task, node):
+            return _UNADVISED_START_MS
+        if task == "monitor" and not interval_ms:
+            return _UNADVISED_PROBE_MS
+    return advised_timeout_ms(advice or {}, task)
 
 
 def _operation_meta(
@@ -132,7 +151,8 @@ def _operation_meta(
         timeout = parameters_on(cluster, resource, node).get("pcmk_monitor_timeout")
         if timeout is not None:
             meta["timeout"] = timeout
-    meta["timeout"] = str(interval_ms_or(meta.get("timeout")) or _DEFAULT_TIMEOUT_MS)
+    timeout_ms = interval_ms_or(meta.get("timeout")) or _default_timeout_ms(cluster, resource, task, interval_ms, node)
+    meta["timeout"] = str(timeout_ms)
     _check_on_fail(cluster, resource, task, interval_ms, meta)
     _set_start_delay(cluster, interval_ms, meta)
     return meta

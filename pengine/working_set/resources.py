@@ -51,6 +51,7 @@ from pengine.document.cluster_state import (
 from pengine.document.nvset_evaluation import evaluate, merge_missing
 from pengine.limits import check_instances
 from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.default_operations import with_default_monitors
 from pengine.working_set.nodes import utilization_of
 from pengine.working_set.partial_clone_scheduling import PartialClone
 from pengine.working_set.score_change_log import ban_everywhere
@@ -125,6 +126,8 @@ def build_resource(
     if twin is None:
         resource.meta = _meta_attributes(cluster, resource)
         _set_flags(cluster, resource)
+        if kind == PRIMITIVE:
+            resource.operations = with_default_monitors(cluster, resource)
     else:
         _copy_settings(resource, twin)
     cluster.by_id[identifier] = resource
@@ -154,6 +157,7 @@ def _copy_settings(resource: Resource, twin: Resource) -> None:
     """Copy the evaluated settings from the equivalent resource in another clone instance."""
     resource.meta = twin.meta.copy()
     resource.meta["id"] = resource.id
+    resource.operations = twin.operations
     resource.parameter_cache = twin.parameter_cache
     resource.managed = twin.managed
     resource.maintenance = twin.maintenance

@@ -288,7 +288,7 @@ def on_corosync(quorum):
         (DEVICE + WEB + "location pin web -inf: n2", {}, "down", "pin forbids n2"),
         (DEVICE.replace("\n", " pcmk_host_list=n2\n") + WEB + "location at web 9: n1", {}, "down", "n1 cannot be"),
         (DEVICE + WEB + "location at web 9: n1", on_corosync(""), "down", "quorum"),
-        (DEVICE + "primitive web ocf:pacekeeper:Dummy", {}, "unnoticed", "no monitor"),
+        (DEVICE + "primitive web ocf:pacekeeper:Dummy meta default-monitor=false", {}, "unnoticed", "no monitor"),
         (DEVICE + FILES + "colocation with inf: db fs", {}, "order", "before fs is started"),
         (DEVICE + FILES + "group g db fs", {}, "order", "before fs is started"),
         (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced repeatedly"),

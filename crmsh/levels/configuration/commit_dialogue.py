@@ -25,8 +25,6 @@ def check_policy(session: ShellSession, *, asks_agents: bool = True) -> CheckPol
     return CheckPolicy(
         agents=asks_agents and session.preference("check-frequency") != "never",
         relaxed=session.preference("check-mode") == "relaxed",
-        # Scripts often add the monitor with a second command, and some treat any output as a failure.
-        monitors=_is_watched(session),
         strict_loops=session.atomic,
         overridden=session.overridden_errors,
     )

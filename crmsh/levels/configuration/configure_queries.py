@@ -101,14 +101,13 @@ def get_property(session: ShellSession, arguments: list[str]) -> None:
 
 
 def default_timeouts(session: ShellSession, arguments: list[str]) -> None:
-    """Set operation timeouts to the values that the agents recommend."""
-    for name in arguments:
-        apply_advised_timeouts(session.copy, name)
+    """Return operation timeouts to the values that the agents advise."""
+    apply_advised_timeouts(session.copy, arguments)
 
 
 def operations(session: ShellSession, arguments: list[str]) -> None:
     """Print the effective settings of each resource operation, and where each value is defined."""
-    found = {name: operation_timeouts(session.copy, name) for name in arguments or session.copy.names("primitive")}
+    found = operation_timeouts(session.copy, arguments or session.copy.names("primitive"))
     lines = [
         line for name, timeouts in found.items() for line in (f"{name}:", *(f"  {each.line}" for each in timeouts))
     ]

@@ -138,7 +138,7 @@ def review_of(snapshot: Snapshot, changed: Element, agents: AgentSource | None) 
     document = snapshot.reading.document
     change = WorkingCopy(document.root, with_status=False)
     change.replace_configuration(clone(configuration_in(changed)))
-    checks = CheckPolicy() if snapshot.reading.live is None else CheckPolicy(monitors=True, agent_source=agents)
+    checks = CheckPolicy() if snapshot.reading.live is None else CheckPolicy(agent_source=agents)
     return Review(change, MemoryBackend(document), None if agents is None else checks, snapshot.plan)
 
 

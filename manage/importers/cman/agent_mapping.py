@@ -48,7 +48,7 @@ class Counterpart(Struct):
     """Whether the resource must stay stopped until an administrator has reviewed it."""
     interval_s: int = 30
     timeout_s: int = 120
-    """The start and stop timeout. It is generous because rgmanager had no timeout by default."""
+    """The start and stop timeout. It is generous because rgmanager had no timeout by default. 0 omits it."""
     more_operations: list[str] = field(default_factory=list)
 
 
@@ -161,7 +161,7 @@ def _script(resource: Resource, _service: Sequence[Resource], builder: ProposalB
         link = shlex.join(["ln", "-s", str(path), f"{directory}/{name}"])
         builder.note(Verdict.TO_DO, resource.tag.place, f"first run this on every node:\nmkdir -p {directory}\n{link}")
         agent = f"lsb:{name}"
-    return Counterpart(agent, {}, f"the script {agent.partition(':')[2]}", is_per_node=True, timeout_s=300)
+    return Counterpart(agent, {}, f"the script {agent.partition(':')[2]}", is_per_node=True, timeout_s=0)
 
 
 def _nfs_server(resource: Resource, _service: Sequence[Resource], _builder: ProposalBuilder) -> Counterpart:

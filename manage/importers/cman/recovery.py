@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from ipc.operation_advice import parse_advice
+from lrmd.unit_advice import SCRIPT_ADVICE
 from manage.importers.cman.agent_mapping import Counterpart
 from manage.importers.cman.resource_trees import Resource
 from manage.importers.proposal import Verdict
@@ -11,6 +13,7 @@ from manage.importers.proposal_builder import ProposalBuilder
 
 _POLICIES = ("restart", "relocate", "disable", "restart-disable")
 _MONITOR_TIMEOUT_S = 90
+_SCRIPT_TIMEOUT_S = parse_advice(SCRIPT_ADVICE)["stop"]
 _BAN_S, _BAN_WITH_FAILBACK_S = 60, 600
 """How long a service avoids a node after `relocate`.
 
@@ -124,7 +127,8 @@ def operations_of(
             if name == "monitor" and "interval" in action.values:
                 interval_s = action.seconds("interval")
             # Ignore a short timeout that rgmanager did not enforce, because it is untested.
-            if (given_s := action.seconds("timeout")) and (is_enforced or given_s > timeouts[name]):
+            usual_s = timeouts[name] or _SCRIPT_TIMEOUT_S
+            if (given_s := action.seconds("timeout")) and (is_enforced or given_s > usual_s):
                 timeouts[name] = given_s
     if not is_enforced:
         builder.note(
@@ -150,6 +154,7 @@ def operations_of(
         )
         builder.note(Verdict.SAME, None, text)
     if not interval_s:
-        del timeouts["monitor"]
-    operations = [f"{name} timeout={timeout_s}s{more[name]}" for name, timeout_s in timeouts.items()]
+        more["monitor"] = " interval=0 enabled=false"
+    settings = {name: f" timeout={timeout_s}s" * bool(timeout_s) + more[name] for name, timeout_s in timeouts.items()}
+    operations = [f"{name}{text}" for name, text in settings.items() if text]
     return "".join(f" op {operation}" for operation in (*operations, *found.more_operations))

@@ -33,7 +33,7 @@ reload) echo "$OCF_RESKEY_word" >>/run/reloaded; [ ! -e /run/on-reload ] || . /r
 *) exit 3 ;;
 esac
 """
-CLONE = """primitive db ocf:lab:Reloading params word=hello op reload timeout=10s
+CLONE = """primitive db ocf:lab:Reloading params word=hello op reload timeout=10s meta default-monitor=false
 clone dbs db meta promotable=true
 """
 SLEEPS = "[Service]\nExecStart=/bin/sleep infinity\n"
@@ -143,7 +143,8 @@ def test_units_and_init_scripts(tmp_path):
             machine.run("sh", "-c", 'cat >"$0"; chmod 755 "$0"', f"/etc/init.d/{name}", stdin=SCRIPT % case)
         agents = ["systemd:web", "systemd:plain", "service:all", *(f"lsb:{name}" for name in scripts)]
         primitives = "".join(f"primitive {agent.partition(':')[2]} {agent}\n" for agent in agents)
-        machine.configure(f"property stonith-enabled=false\n{primitives}group site web plain all script silent usage")
+        group = "group site web plain all script silent usage meta default-monitor=false"
+        machine.configure(f"property stonith-enabled=false\n{primitives}{group}")
         ran = machine.run("crm", "resource", "reload", "site")
         assert (ran.returncode, ran.stdout.split()[1::4]) == (0, ["web", "all", "script"]), ran.stderr
         for name in ("web", "all", "script"):  # The second mkdir fails.

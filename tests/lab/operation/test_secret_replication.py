@@ -35,7 +35,8 @@ class SecretSite(PlainSite):
         self.cluster.wait_running(on="node1")
 
     def add_db(self):
-        lines = f"primitive db ocf:lab:Login lab={self.lab.directory} password=lrm://\nlocation home db 100: node1"
+        lines = f"primitive db ocf:lab:Login lab={self.lab.directory} password=lrm:// meta default-monitor=false"
+        lines += "\nlocation home db 100: node1"
         self.do(f"echo '{lines}' | crm -F configure load update -; crm_resource --wait")
 
     def calls(self, node):

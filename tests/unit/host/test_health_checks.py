@@ -73,9 +73,8 @@ def test_no_observation_time_is_claimed_while_a_resource_is_unmonitored() -> Non
     status = read_status_with_services(WELL.encode())
     status.services = [replace(each, well_at=100) for each in status.services]
     assert any(each.well_at for each in findings(status, [], []))
-    found = findings(status, [], [], unmonitored=[status.services[0].parts[0].name])
-    assert "monitors.missing" in codes(found)
-    assert not any(each.well_at for each in found)
+    status.services = [*status.services, replace(status.services[0], name="unmonitored", well_at=0)]
+    assert not any(each.well_at for each in findings(status, [], []))
 
 
 def test_a_stall_is_reported_for_a_day_or_until_the_deadtime_is_raised() -> None:

@@ -223,11 +223,12 @@ def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, mon
 def test_short_stop_timeout_gives_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
     (tmp_path / "web.service").write_text("[Service]\n")
-    assert sentences("primitive a systemd:web") == [
-        "warning: primitive 'a': the default stop timeout is 20s, but the agent advises 100s. "
+    assert sentences("primitive a systemd:web") == []
+    assert sentences("op_defaults timeout=1min", "primitive a systemd:web") == [
+        "warning: primitive 'a': op_defaults sets the stop timeout to 1min, but the agent advises 100s. "
         "If a stop times out, the node is fenced. Apply the advised timeouts: run 'crm configure default-timeouts a'"
     ]
-    assert sentences("primitive a systemd:web op stop timeout=30s") == []
+    assert sentences("op_defaults timeout=1min", "primitive a systemd:web op stop timeout=30s") == []
     assert sentences("op_defaults timeout=2min", "primitive a systemd:web") == []
 
 

@@ -363,7 +363,7 @@ def test_shared_storage_starts_first(playing):
 def test_actions_set_intervals_and_only_enforced_timeouts_get_shorter():
     actions = '<action name="status" depth="*" interval="2m"/><action name="stop" timeout="5"/>'
     made = Imported(conf(service(script("a", "", actions) + script("b", '__enforce_timeouts="1"', actions))))
-    assert "op stop timeout=300s on-fail=block op monitor timeout=90s interval=120s" in made.line("script-a")
+    assert "op stop on-fail=block op monitor timeout=90s interval=120s" in made.line("script-a")
     assert "op stop timeout=5s" in made.line("script-b")
 
 

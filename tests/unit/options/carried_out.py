@@ -476,6 +476,14 @@ def where_a_resource_runs_that_starts_slowly_on_one_node(setting):
     return _slow_start(setting, for_s=12).where("a")
 
 
+@effect("resource", "default-monitor", {None: ["n3"], "false": []})
+def where_a_resource_without_operations_runs_after_a_crash(setting):
+    stage = Watched(f"{UNFENCED}; defaults rsc priority=0 {setting}; primitive a {AGENT}; {ON_N3}").up()
+    stage.process_dies("n3", "a")
+    stage.run(11_000)
+    return stage.where("a")
+
+
 @effect("resource", "immediate-monitor", {None: [0], "false": [8]})
 def when_a_crashed_resource_is_stopped(setting):
     stage = Watched(f"{UNFENCED}; defaults rsc priority=0 {setting}; {A}; {ON_N3}").up()

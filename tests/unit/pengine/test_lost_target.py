@@ -115,7 +115,7 @@ def test_failed_migrate_from_is_stopped_even_after_the_failure_expires() -> None
     text = SOURCE.format(quorum="yes", state="offline", last="", target=f"monitor 7 {names}")
     text = text.replace("history n1 vm  0\n", "").replace("allow-migrate=true", "allow-migrate=true failure-timeout=1s")
     text += f"history n2 vm migrate_from 1 id=vm_migrate_from_0 {names}\n"
-    assert sorted(done_with_guest(text)) == ["start", "stop"]
+    assert sorted(done_with_guest(text)) == ["monitor", "start", "stop"]
 
 
 def test_without_fencing_a_stop_is_early_while_the_source_is_lost() -> None:

@@ -13,7 +13,7 @@ from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import NOW, build
 
 CLUSTER = "option stonith-enabled=false\ndefaults rsc start-retry-delay=10s\nnode n1\n"
-RUNNING = "primitive b ocf:heartbeat:Dummy\nhistory n1 b start 0\n"
+RUNNING = "primitive b ocf:heartbeat:Dummy meta default-monitor=false\nhistory n1 b start 0\n"
 
 
 def failed(name="a"):

@@ -90,10 +90,11 @@ def test_worker_schedules_the_cib_and_applies_patches() -> None:
         bench = Bench(REAL)
         assert operations(await bench.ask(1)) == []
         bench.worker.patched(bench.change(Request("modify", section="resources", xml=DUMMY % b"a")))
-        assert operations(await bench.ask(2)) == ["a_monitor_0", "a_start_0"]
+        assert operations(await bench.ask(2)) == ["a_monitor_0", "a_monitor_10000", "a_start_0"]
         bench.change(Request("modify", section="resources", xml=DUMMY % b"b"))
         bench.worker.replaced()
-        assert operations(await bench.ask(3)) == ["a_monitor_0", "a_start_0", "b_monitor_0", "b_start_0"]
+        tasks = ("monitor_0", "monitor_10000", "start_0")
+        assert operations(await bench.ask(3)) == [f"{name}_{task}" for name in "ab" for task in tasks]
         assert bench.notes == []
         await bench.close()
 

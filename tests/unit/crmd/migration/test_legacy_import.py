@@ -61,8 +61,7 @@ def test_the_line_of_a_web_cluster_becomes_a_group_that_prefers_its_node() -> No
         'primitive fs_var_www_html ocf:pacekeeper:Filesystem params device="/dev/sdb1" directory="/var/www/html"'
         ' fstype="ext4" op start interval=0s timeout=60s op stop interval=0s timeout=60s'
         " op monitor interval=20s timeout=40s",
-        "primitive httpd lsb:httpd op start interval=0s timeout=60s op stop interval=0s timeout=60s"
-        " op monitor interval=10s timeout=30s",
+        "primitive httpd lsb:httpd op monitor interval=10s timeout=30s",
         "group group_node1 vip_172_16_20_100 fs_var_www_html httpd",
         "location group_node1_prefers_node1 group_node1 100: node1.example.com",
         "property stonith-enabled=true haresources-imported=true",
@@ -269,7 +268,7 @@ def test_a_script_without_status_is_started_once_and_not_monitored(tmp_path: Pat
     lines = parse_haresources(f"{NODES[0]} {' '.join(scripts)}\n".encode(), CONFIG / "haresources").lines
     settings = LegacySettings(CONFIG, NODES, "on")
     plan = plan_import(lines, settings, lambda _: "resource.d", status_reader((tmp_path,)))
-    watched = {member.type: "monitor" in [op.name for op in member.operations] for member in plan.groups[0].members}
+    watched = {member.type: any(op.is_enabled for op in member.operations) for member in plan.groups[0].members}
     assert watched == {"freeport": False, "own": True, "passed": True, "older": True}
     assert "haresources:1: warning: the script 'freeport' has no 'status' action" in plan.warnings[0]
 

@@ -44,7 +44,6 @@ def cib(tmp_path: Path) -> Path:
         ("configure rsc_defaults is-managed=false", "resources.unmanaged"),
         ("configure property stop-all-resources=true", "resources.stop-all"),
         ("resource ban site beta", "constraints.leftover"),
-        ("configure show", "monitors.missing"),
     ],
 )
 def test_the_printed_command_resolves_the_finding(cib: Path, fault: str, code: str) -> None:

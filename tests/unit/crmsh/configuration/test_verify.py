@@ -73,8 +73,6 @@ def test_likely_typos_are_always_printed_and_other_advice_only_on_request(capsys
     assert capsys.readouterr().err == (
         "warning: primitive 'a': the agent does not know the parameter 'dsk'; did you mean 'disk'?\n"
         "warning: primitive 'a': the start timeout is 3s, but the agent advises at least 60s\n"
-        "warning: primitive 'a': the resource has no monitor, so a failure goes unnoticed. "
-        "Add one with 'crm configure monitor a 30s'\n"
     )
 
 

@@ -1,12 +1,8 @@
-"""All forms of verify check the agents, parameters and monitors of the whole configuration."""
-
-import re
+"""All forms of verify check the agents and parameters of the whole configuration."""
 
 import pytest
 
 from crmsh.tools import crm_verify
-from manage.configuration.monitors_check import unmonitored
-from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
 from tests.unit.crmsh.shell import run
 from tests.unit.crmsh.staged import backend_of, cluster_with, crm
@@ -36,31 +32,6 @@ def test_committed_resources_are_checked(agent, message, fails_live, fails_on_fi
 def test_a_commit_checks_the_users_of_a_changed_template():
     cluster = cluster_with("rsc_template t ocf:pacekeeper:Dummy", "primitive a @t")
     assert "there is no agent" in crm(cluster, "configure filter 'sed s/Dummy/Dumy/' t").err
-
-
-def test_a_missing_monitor_is_reported_with_advice_that_works():
-    cluster = cluster_with()
-    assert crm(cluster, "configure primitive a ocf:pacekeeper:Dummy").verdict == (False, [])
-    at_prompt = crm(cluster, "configure primitive b ocf:pacekeeper:Dummy", interactive=True, agree=True)
-    assert re.findall(r"'(\w)': the resource has no monitor", at_prompt.err) == ["b"]
-    found = crm(cluster, "verify")
-    advice = re.findall(r"'crm (.*)'", found.err)
-    assert (found.failed, len(advice)) == (False, 2)
-    assert crm(cluster, *advice, "verify").verdict == (False, [])
-
-
-def test_inherited_monitors_count_and_disabled_ones_do_not():
-    copy = WorkingCopy.from_bytes(cib(stonith=True).encode())
-    for line in (
-        "rsc_template t Dummy op monitor interval=10s",
-        "primitive inherits @t",
-        "primitive disabled @t op monitor interval=10s enabled=false",
-        "primitive probed Dummy op monitor interval=0",
-        "primitive owner Dummy operations $id=shared op monitor interval=5s",
-        "primitive refers Dummy operations $id-ref=shared",
-    ):
-        copy.enter(line)
-    assert unmonitored(copy.document) == ["disabled", "probed"]
 
 
 def test_a_remote_connection_needs_no_stop_timeout(tmp_path):

@@ -115,8 +115,6 @@ def test_health_lists_problems_and_remedies_by_severity(cib: Path) -> None:
         "Show the error output: run 'crm resource failures vip'",
         "WARNING      fencing is disabled: a node or network failure can cause split brain and corrupt shared data. "
         "Configure a fencing device: run 'crm cluster fence-setup'",
-        "WARNING      web is not monitored: the cluster will not notice a failure. "
-        "Add a monitor: run 'crm configure monitor web 30s'",
         "NOT CHECKED  the checks on the nodes were not run: the input is a CIB file, not a running cluster",
         "OK           the partition has quorum",
         "OK           the configuration is valid",

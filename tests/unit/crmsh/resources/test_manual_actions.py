@@ -119,5 +119,5 @@ def test_effective_timeouts_are_shown_with_their_source(cib: Path) -> None:
     assert ran.out.splitlines()[:3] == [
         "vip:",
         "  monitor every 10s: timeout 20s (configured)",
-        "  start: timeout 45s (op_defaults); the agent advises 20s",
+        "  start: timeout 45s (op_defaults)",
     ]
