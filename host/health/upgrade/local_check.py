@@ -10,6 +10,7 @@ from crmd.client import ClientError
 from crmd.recorded.fencer_adapter import bmc_faults
 from heartbeat.preflight_checks import next_boot_errors
 from host.health.upgrade.agents import about_agents, about_boot_addresses
+from host.health.upgrade.default_monitors import about_default_monitors
 from host.health.upgrade.on_nodes import NOT_RUN
 from host.health.upgrade.supported_releases import query_unsupported_releases
 from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
@@ -72,6 +73,7 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
         yield from _about_configuration(document)
     yield from about_boot_addresses(document, node)
     yield from about_agents(document, cluster, node, deadline)
+    yield from about_default_monitors(cluster, node, deadline)
 
 
 def _about_configuration(document: Document) -> Iterator[Finding]:

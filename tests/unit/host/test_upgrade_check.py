@@ -49,6 +49,19 @@ def test_a_probe_must_confirm_the_recorded_state(nodes, tmp_path):
     assert codes() == ["probe"]
 
 
+def test_a_first_monitor_that_would_fail_is_critical(nodes, tmp_path):
+    def found():
+        findings = local_check.check_local_upgrade(LiveBackend())
+        return [(each.level, each.resources) for each in findings if each.code == "upgrade.monitor"]
+
+    nodes.succeeds("maintenance on")  # As under release 1.2, no monitor is running.
+    assert found() == []
+    (tmp_path / "running").unlink()
+    assert found() == [("wrong", ("web",))]
+    nodes.succeeds("resource meta web set default-monitor false")
+    assert found() == []
+
+
 def test_maintenance_mode_hides_no_move(nodes):
     nodes.succeeds("maintenance on", "node standby n1")
     assert codes() == ["placement"]
