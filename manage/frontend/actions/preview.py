@@ -12,13 +12,14 @@ from cib.values.attribute_names import base_name
 from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.tool_error import Failure
-from manage.change.operation import ChangeRejected
+from manage.change.operation import ChangeRejected, reject_fencing
 from manage.change.review import Review
 from manage.common.error_conversion import cib_errors_as
 from manage.configuration.agents_check import AgentSource
 from manage.configuration.precommit_checks import CheckPolicy
 from manage.configuration.sections import configuration_in
 from manage.configuration.working_copy import WorkingCopy
+from manage.effects.handover import handover_risks
 from manage.effects.prediction import PredictedEffects
 from manage.effects.preview_lines import preview_lines
 from manage.frontend.actions.approval import Approval, checksum, checksums
@@ -30,7 +31,6 @@ from manage.frontend.actions.move_destinations import MOVES
 from manage.frontend.actions.node_actions import FENCING_ACTIONS
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.simulation.unfenceable_nodes import out_of_reach
-from manage.status.failover_readiness import start_risks
 from manage.text_diff import exact_differences
 from pengine.gc_pause import paused_gc
 
@@ -121,10 +121,15 @@ def _preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Previe
     review = review_of(snapshot, after, kind.agents)
     if not review.can_be_forced:
         raise ChangeRejected(review, "errors")
+    if kind.agents is None:  # Only a commit can override errors.
+        reject_fencing(review)
     effects = _effects(snapshot, kind, review, after)
-    moves = [step for step in effects.interruptions if step.destination != step.origin] if effects else []
-    if starts := [(base_name(step.subject), step.destination) for step in moves if step.destination]:
-        notes += [f"Warning: {text}." for text, _ in start_risks(snapshot.failover.values(), starts)]
+    if effects is not None and effects.interruptions:
+        risks = handover_risks(effects, snapshot.failover.values(), () if known.damage else snapshot.replication)
+        notes += [f"Warning: {text}." for text in (*(risks.refusals if known.damage else ()), *risks.warnings)]
+        if risks.refusals and not known.damage:
+            confirm = order.name or name_of_cluster(snapshot) or NAMELESS
+            known = replace(known, damage=f"{'. '.join(risks.refusals)}.", confirm=confirm)
     if reading.live is not None and review.unconfirmed_removals and not known.damage:
         known = replace(known, damage=review.removal_summary, confirm=min(review.unconfirmed_removals))
     return with_review(replace(known, notes=tuple(notes), errors=kind.errors), review, effects)
@@ -139,7 +144,9 @@ def review_of(snapshot: Snapshot, changed: Element, agents: AgentSource | None) 
     change = WorkingCopy(document.root, with_status=False)
     change.replace_configuration(clone(configuration_in(changed)))
     checks = CheckPolicy() if snapshot.reading.live is None else CheckPolicy(agent_source=agents)
-    return Review(change, MemoryBackend(document), None if agents is None else checks, snapshot.plan)
+    live = snapshot.reading.live
+    topics = live.topics.values() if live is not None and snapshot.is_whole else None
+    return Review(change, MemoryBackend(document), None if agents is None else checks, snapshot.plan, topics=topics)
 
 
 def _effects(snapshot: Snapshot, kind: ActionDefinition, review: Review, after: Element) -> PredictedEffects | None:
