@@ -253,10 +253,10 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
     if standard == "stonith" and _unfences(metadata) and not _provides_unfencing(sources):
         text = (
             "the device fences a node by cutting off its disks or switch ports. The cluster does not "
-            "restore that access before it starts resources on the node again. Enable unfencing: run "
-            f"'crm resource meta {identifier} set provides unfencing'"
+            "restore that access before it starts resources on the node again. Add 'meta provides=unfencing' "
+            "to the device"
         )
-        reports.append(Report("fencing.provides", "warning", text, "primitive", identifier))
+        reports.append(Report("fencing.provides", "error", text, "primitive", identifier))
     return reports
 
 

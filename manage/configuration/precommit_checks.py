@@ -141,7 +141,7 @@ def check_single_change(copy: WorkingCopy, backend: Backend, interrupts_service:
 
     Scripts pass through states that a commit would reject. A problem is therefore an error only if the change
     interrupts a service, and if the problem would keep that service down or run an address twice. A BMC
-    that would fence the wrong node is always an error.
+    that would fence the wrong node is always an error, and so is a new fault of SBD fencing.
     """
     found = [each for each in check_resources(copy, backend, whole=False) if each.code != INVALID_VALUE]
     if found:  # Earlier problems of the same resource are not this command's concern.
@@ -152,7 +152,9 @@ def check_single_change(copy: WorkingCopy, backend: Backend, interrupts_service:
     is_harmful = [each.code in _HARMFUL and (each.severity == "error" or each.code == _META_VALUE) for each in reports]
     is_strict = any(is_harmful) and interrupts_service()
     return [
-        each if each.code == BMC_OWNERSHIP else replace(each, severity="error" if is_strict and harms else "warning")
+        each
+        if each.code == BMC_OWNERSHIP or each.code.startswith("fencing.sbd-")
+        else replace(each, severity="error" if is_strict and harms else "warning")
         for each, harms in zip(reports, is_harmful, strict=True)
     ]
 

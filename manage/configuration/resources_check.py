@@ -42,7 +42,7 @@ def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool, 
 
 
 def check_sbd(copy: WorkingCopy, backend: Backend) -> list[Report]:
-    """Warn if the pending changes make SBD fencing in the running cluster unreliable."""
+    """Check that the pending changes keep SBD fencing in the running cluster reliable."""
     if backend.live and copy.root.xpath("resources//*[@class='stonith'][contains(@type, 'sbd')]"):
         return sbd_device_check.check_changes(copy, backend.client())
     return []
