@@ -44,6 +44,7 @@ from crmd.events import (
     LinkEnded,
     NodeTaskDone,
     Paused,
+    SbdChecked,
     Scheduled,
     ScheduleFailed,
     StateChanged,
@@ -130,6 +131,7 @@ from heartbeat.messages import (
 from ipc.status_notices import OTHER, TCP_UNAVAILABLE, Notices, Topic
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
+from stonith.events import PowerTested
 from stonith.fencer import Fencer
 
 _PEER_TIMEOUTS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
@@ -296,7 +298,7 @@ class Controller:
             dc.coordinator.advice if dc is not None else {},
         )
         notices |= status_warnings.startup_notices(membership.startup_wait, membership.quorum)
-        notices |= status_warnings.bar_notices(self._member.local_fencer.bars)
+        notices |= status_warnings.bar_notices(self._member.local_fencer.bars, self._member.local_fencer.sbd_devices)
         if peers := self._tcp_unavailable.peers:
             notices[self._tcp_unavailable.describe(self._me)] = Topic(TCP_UNAVAILABLE, peers)
         return notices | status_warnings.edit_notices(edits) if (edits := self.pending_edits) else notices
@@ -342,6 +344,9 @@ class Controller:
                 member.local_replica.done(event, now)
             case NodeTaskDone(sender, number, reply):
                 self._outbox.send(sender, ForwardAnswer(number, reply))
+            case SbdChecked(device, is_watched):
+                life = member.membership.last_seen(self._me)
+                member.local_fencer.power_tested(PowerTested(device, self._me, life, is_watched), now)
             case WallClock(offset_ms):
                 self._offset_ms = offset_ms
                 member.cib.wall = (now + offset_ms) // 1000

@@ -167,6 +167,7 @@ Event = (
     | NodeTaskDone
     | FromLink
     | LinkEnded
+    | SbdChecked
     | WallClock
     | Paused
     | TimerFired

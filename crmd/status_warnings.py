@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 from cib.configuration import ClusterOptions, NoQuorumPolicy
 from heartbeat.messages import BarredDevice, ClusterSettings, NodesAwaited, Quorum
@@ -76,13 +76,11 @@ def startup_notices(wait: NodesAwaited, quorum: Quorum) -> Notices:
     return {f"The cluster is {wait.text}.": Topic(STARTUP_WAIT, wait.nodes)}
 
 
-def bar_notices(bars: Iterable[BarredDevice]) -> Notices:
-    """Return a notice for each fence device that has reported a running node as off."""
+def bar_notices(bars: Iterable[BarredDevice], sbd_devices: Container[str] = ()) -> Notices:
+    """Return a notice for each fence device that would confirm the fencing of a node that keeps running."""
     advice = "Correct the device or its parameters, and then run 'crm cluster fence-test'."
-    return {
-        f"The fence device {describe_bar(device, target)}. {advice}": Topic("fence-device-barred", (device, target))
-        for device, target, _ in bars
-    }
+    reasons = {(name, target): describe_bar(name, target, is_sbd=name in sbd_devices) for name, target, _ in bars}
+    return {f"The fence device {text}. {advice}": Topic("fence-device-barred", bar) for bar, text in reasons.items()}
 
 
 def edit_notices(nodes: Iterable[str]) -> Notices:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 
 from cib.values.scalars import interval_ms_or, is_true
 from ipc.system.linux_distribution import this_family
+from stonith.device import Device
 
 SETTINGS = f"{this_family().settings}/sbd"
 AGENT = "fence_sbd"
@@ -18,6 +19,8 @@ SKIP_START_DELAY = f"echo {START_DELAY}=no >{NO_DELAY_FILE}"
 """A shell command that suspends the automatic start delay until the next boot."""
 SHARED = ("SBD_DEVICE", "SBD_PACEMAKER", "SBD_SYNC_RESOURCE_STARTUP", "SBD_STARTMODE", "SBD_TIMEOUT_ACTION", TIMING)
 """The settings that are the same on all nodes. SBD_OPTS is not among them, because it can contain the node's name."""
+WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")
+"""Matches the process title of an SBD disk watcher."""
 _CRASHDUMP_OPTION = re.compile(r"(?:^|\s+)-C\s*([0-9]{1,9})\b")
 
 
@@ -52,6 +55,12 @@ def with_settings(text: str, values: Mapping[str, str]) -> str:
 def disks_of(settings: Mapping[str, str]) -> tuple[str, ...]:
     """Return the disks listed in SBD_DEVICE."""
     return tuple(filter(None, settings.get("SBD_DEVICE", "").split(";")))
+
+
+def device_disks(*devices: Device) -> list[str]:
+    """Return the disks in the parameters of SBD fence devices."""
+    values = (each.parameters.get("devices" if each.agent == AGENT else "sbd_device", "") for each in devices)
+    return [disk.strip() for value in values for disk in re.split("[,;]", value) if disk.strip()]
 
 
 def has_automatic_timing(settings: Mapping[str, str]) -> bool:

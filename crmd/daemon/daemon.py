@@ -53,6 +53,7 @@ from crmd.daemon.node_tasks import NodeTasks
 from crmd.daemon.power_off_file import load_power_off_times, save_power_off_times
 from crmd.daemon.reconnecting_client import ReconnectingClient
 from crmd.daemon.remote_node_links import RemoteNodeLinks
+from crmd.daemon.sbd_watch import SbdWatch
 from crmd.daemon.scheduler_input_files import InputFiles
 from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.daemon.scheduler_process import SchedulerProcess
@@ -248,6 +249,7 @@ class ControllerDaemon:
             lambda request: self._pump.post(ClientAsked(UNDO_CLIENT, request, program=PROCESS)),
             log.note,
         )
+        self._sbd = SbdWatch(lambda: self._core.document, self._pump.post)
         self._remote = RemotePort(welcome.node, log.note)
         self._authority = AuthorityFetch(directories.config, log.note)
         has_no_ring = welcome.settings.engine != "corosync"  # With Corosync, corosync.conf is the real configuration.
@@ -286,6 +288,7 @@ class ControllerDaemon:
             self._task(self._incidents.run()),
             self._task(self._secrets.run()),
             self._task(self._guards.run()),
+            self._task(self._sbd.run()),
             self._task(monitor_live_edits(self._node, self._persistence, self._core, self._pump.post)),
             self._task(
                 record_missed_renewals(
@@ -458,6 +461,7 @@ class ControllerDaemon:
         self._remote.follow(self._core.document.root.get)
         self._authority.follow(self._core.document)
         self._guards.changed()
+        self._sbd.follow(self._core.document)
         if self._corosync_conf is not None:
             self._corosync_conf.follow(self._core.document)
 

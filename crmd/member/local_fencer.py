@@ -171,6 +171,11 @@ class LocalFencer:
         self._past.members_changed({name: incarnations.get(name, 0) for name in names}, self._instant(now))
         self._dispatch(FencerMembers(names, tuple(incarnations.items()), asks), now)
 
+    @property
+    def sbd_devices(self) -> list[str]:
+        """The names of the enabled SBD devices."""
+        return [device.id for device in self._fencer.configuration.devices if device.is_sbd]
+
     def silence_changed(self, silent: tuple[Member, ...], now: Milliseconds) -> None:
         """Pass the members that have missed a few heartbeats to the fencer."""
         self._dispatch(SilenceChanged(tuple(member.name for member in silent)), now)

@@ -18,7 +18,7 @@ from manage.actions.run_on_nodes import (
     run_everywhere,
     run_on,
 )
-from stonith.sbd import SETTINGS, SKIP_START_DELAY, disks_of, read_settings, timeouts_in
+from stonith.sbd import SETTINGS, SKIP_START_DELAY, WATCHER, disks_of, read_settings, timeouts_in
 from stonith.timeline import power_timeout_for
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
@@ -40,8 +40,6 @@ while state | grep -qvxE 'inactive|failed'; do sleep 0.2; done
 systemctl reset-failed sbd.service 2>/dev/null || :
 """
 _QUERY_SCRIPT = 'pgrep -ax sbd; echo --; cat "$1"'
-_WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")
-"""Matches the process title of an SBD disk watcher."""
 
 
 class SbdDaemon(Struct, frozen=True):
@@ -79,7 +77,7 @@ def query_sbd_daemons(nodes: Sequence[str]) -> list[SbdDaemon]:
 def watched_uuids() -> dict[str, str]:
     """Return the UUID of each disk that the local sbd watches, without accessing the disks."""
     titles = run_on(["localhost"], ["pgrep", "-ax", "sbd"], _TIMEOUT_S)[0].out
-    return dict(re.findall(rf"{_WATCHER.pattern}\d+ - uuid: (\S+)", titles))
+    return dict(re.findall(rf"{WATCHER.pattern}\d+ - uuid: (\S+)", titles))
 
 
 def _watcher(ran: NodeResult) -> SbdDaemon:
@@ -88,7 +86,7 @@ def _watcher(ran: NodeResult) -> SbdDaemon:
             ran.node, problem=command_error_text(ran) if ran.reached else f"unreachable: {command_error_text(ran)}"
         )
     processes, _, text = ran.out.partition("--\n")
-    return SbdDaemon(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
+    return SbdDaemon(ran.node, tuple(WATCHER.findall(processes)), read_settings(text))
 
 
 def reader_of(nodes: list[str]) -> str:

@@ -12,12 +12,12 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from cib.values.scalars import interval_ms_or, is_true
 from manage.actions.sbd import longest_wait
-from manage.actions.sbd_inspection import SbdNode, enabled_devices, named_disks
+from manage.actions.sbd_inspection import SbdNode, enabled_devices
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, WRONG, Finding
 from stonith.device import AgentAction, Device
 from stonith.host_mapping import may_fence
-from stonith.sbd import AGENT, SETTINGS, crashdump_timeout, shortest_msgwait
+from stonith.sbd import AGENT, SETTINGS, crashdump_timeout, device_disks, shortest_msgwait
 from stonith.timeline import power_timeout_for
 
 FIX = advise("Correct the SBD settings", "crm cluster health", "sbd", "--fix")
@@ -112,7 +112,7 @@ def dumps_without_watchdog(document: Document, nodes: Sequence[SbdNode]) -> bool
 
 def _about_disks(device: Device, node: SbdNode) -> Iterator[Finding]:
     daemon, level, code = node.daemon, RISK, UNWATCHED
-    name, written = daemon.node, named_disks(device) or daemon.disks
+    name, written = daemon.node, device_disks(device) or daemon.disks
     unwatched = node.missing(written, daemon.watched)
     summary = f"sbd on {name} does not watch {', '.join(unwatched) or 'any disk'}"
     # sbd reports success as soon as it has written the message to a majority of the disks.

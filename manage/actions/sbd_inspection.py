@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Sequence
 from functools import partial
 
@@ -19,7 +18,7 @@ from manage.actions.run_on_nodes import map_nodes
 from manage.actions.sbd import SbdDaemon, query_sbd_daemons, read_timeouts, read_uuids, watched_uuids
 from manage.actions.shared_disks import resolved
 from stonith.device import Device
-from stonith.sbd import AGENT, SETTINGS
+from stonith.sbd import SETTINGS, device_disks
 
 
 class SbdNode(msgspec.Struct, frozen=True):
@@ -45,15 +44,9 @@ def enabled_devices(document: Document) -> list[Device]:
     return [each for each in devices_of(document, concurrent=True).devices if each.is_sbd]
 
 
-def named_disks(*devices: Device) -> list[str]:
-    """Return the disks in the parameters of SBD fence devices."""
-    values = (each.parameters.get("devices" if each.agent == AGENT else "sbd_device", "") for each in devices)
-    return [disk.strip() for value in values for disk in re.split("[,;]", value) if disk.strip()]
-
-
 def read_disks(document: Document, daemons: Sequence[SbdDaemon]) -> list[SbdNode]:
     """Read the disks with commands, which also reach stopped nodes. Raises Failure."""
-    named = named_disks(*enabled_devices(document))
+    named = device_disks(*enabled_devices(document))
 
     def read(daemon: SbdDaemon) -> SbdNode:
         node, disks = daemon.node, [*named, *daemon.disks, *daemon.watched]
@@ -67,7 +60,7 @@ def read_disks(document: Document, daemons: Sequence[SbdDaemon]) -> list[SbdNode
 
 def inspect_members(document: Document, members: Sequence[str]) -> list[SbdNode]:
     """Ask the members' controllers, which needs neither remote commands nor ssh."""
-    return list(map_nodes(partial(_inspect, named_disks(*enabled_devices(document))), members).values())
+    return list(map_nodes(partial(_inspect, device_disks(*enabled_devices(document))), members).values())
 
 
 def _inspect(named: list[str], node: str) -> SbdNode:
