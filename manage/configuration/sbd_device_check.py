@@ -1,4 +1,4 @@
-"""Warns about an edit that makes SBD fencing unreliable."""
+"""Rejects an edit that makes SBD fencing unreliable."""
 
 from __future__ import annotations
 
@@ -13,10 +13,18 @@ from manage.status.health_finding import WRONG
 
 
 def check_changes(copy: WorkingCopy, client: Client) -> list[Report]:
-    """Compare the SBD fence devices with the running daemons, if the devices or their timeout were edited."""
+    """Compare the SBD fence devices with the running daemons, if the devices or their timeout were edited.
+
+    A problem that existed before the edit is only a warning, so that it can be corrected in several steps.
+    """
     before, after = Document(copy.base), copy.document
     old, new = ((enabled_devices(each), cluster_options(each).stonith_timeout_ms) for each in (before, after))
     if old == new or not enabled_devices(after):
         return []
-    findings = about_reliability(after, inspect_members(after, client.state().members))
-    return [Report(each.code, "warning", each.text) for each in findings if each.level == WRONG]
+    nodes = inspect_members(after, client.state().members)
+    known = {(each.code, each.node, each.resources) for each in about_reliability(before, nodes) if each.level == WRONG}
+    return [
+        Report(each.code, "warning" if (each.code, each.node, each.resources) in known else "error", each.text)
+        for each in about_reliability(after, nodes)
+        if each.level == WRONG
+    ]

@@ -89,7 +89,8 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         daemons = site.everywhere("systemctl show -p MainPID heartbeat")
 
         site.do("sbd -d /dev/two create; sbd -d /dev/two allocate node1; sbd -d /dev/two allocate node2")
-        assert "does not watch /dev/two" in site.do("crm resource param fencing-sbd set devices /dev/two 2>&1")
+        assert "does not watch /dev/two" in site.do("! crm resource param fencing-sbd set devices /dev/two 2>&1")
+        site.do("crm -F resource param fencing-sbd set devices /dev/two")
         site.settle()
         for check in ("fence-test", "health"):
             assert "sbd on node2 does not watch /dev/two" in site.do(f"! crm cluster {check}")

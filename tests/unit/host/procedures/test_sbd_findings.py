@@ -43,10 +43,17 @@ def test_disk_under_another_name_passes(sbd):
     ],
 )
 def test_unsafe_edit_is_reported_everywhere(sbd, line, code, warning):
+    assert warning in sbd.nodes.fails(line)
+    assert levels(sbd.nodes) == {"ok": "well"}
     assert warning in sbd.nodes.crm(line, force=True).err
     assert all(failures(sbd.nodes))
     assert levels(sbd.nodes) == {code: "wrong"}
     assert not levels(sbd.nodes, "fencing.tested")
+
+
+def test_an_existing_problem_does_not_block_other_edits(sbd):
+    sbd.nodes.crm("resource param kill set devices /dev/two", force=True)
+    assert "does not watch /dev/two" in sbd.nodes.succeeds("resource param kill set power_timeout 100").err
 
 
 def test_disks_that_cannot_fence_are_wrong(sbd):
