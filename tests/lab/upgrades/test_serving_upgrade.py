@@ -1,6 +1,7 @@
 """Upgrades the package of release 1.2 under a client's load, with the upgrade check and the command of upgrade.md."""
 
 import json
+import re
 import sys
 from contextlib import contextmanager
 
@@ -158,6 +159,40 @@ def no_failed_insert(site):
     assert sql(site, "node2", "select count(*) from visits") == str(len(results))
 
 
+BARE = re.sub(r" op monitor .*", "", SERVICE) + "primitive worker systemd:worker\n"
+"""The service without operations, so that the new version adds its default monitors and timeouts."""
+WORKER = """\
+printf '[Service]\\nExecStart=/bin/sleep infinity\\n' >/etc/systemd/system/worker.service; systemctl daemon-reload
+"""
+USERS = """\
+for user in alice bob; do echo "$user-password" | crm cluster remote password $user; done
+crm cluster remote role bob look
+crm console token alice >/lab/token
+crm cluster remote copy
+"""
+"""In release 1.2, both users have full access, because ACLs are disabled."""
+
+
+def console_access(site, node):
+    """Return the HTTP statuses of a query and of a change, for alice's password, alice's token and bob's password."""
+    curl = (
+        "curl -s -o /tmp/reply -w '%{http_code}' --cacert /etc/ha.d/remote/ca.pem -H 'Content-Type: application/json'"
+    )
+    api, found = "https://localhost:7630/api/v1", []
+    logins = ("-u alice:alice-password", '-H "Authorization: Bearer $(cat /lab/token)"', "-u bob:bob-password")
+    for number, login in enumerate(logins):
+        request = f"{curl} {login} {api}"
+        body = json.dumps({"action": "resource.unmanage" if number % 2 == 0 else "resource.manage", "name": "spare"})
+        query, change = (site.do(f"{request}/{each}", node) for each in ("cluster", f"previews -d '{body}'"))
+        if change == "200":
+            body = json.dumps({"expect": json.loads(site.do("cat /tmp/reply", node))["expect"]})
+            change = site.do(f"{request}/actions -d '{body}'", node)
+        if change == "200":
+            site.says("crm_resource -r spare --meta -g is-managed", "true" if number % 2 else "false")
+        found.append((query, change))
+    return found
+
+
 def versions_in_use(site, names=()):
     """The folders from which any process runs."""
     found = site.everywhere("grep -osh 'pacekeeper/versions/[^/]*' /proc/[0-9]*/maps | sort -u", names)
@@ -167,20 +202,21 @@ def versions_in_use(site, names=()):
 @pytest.mark.long(seconds=260, watches=(*WATCHED, "crmd/recorded/surviving_attributes.py"))
 @pytest.mark.skipif(bool(missing()), reason=missing() or "-")
 @pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
-def test_no_request_fails_with_postgresql_the_console_and_transient_attributes(engine):
+def test_no_request_fails_with_bare_primitives_postgresql_and_console_users(engine):
     with machines(packages=["corosync"] if engine == "corosync" else []) as site:
         site.everywhere(PUBLIC_LINK + ("systemctl disable --now corosync" if engine == "corosync" else ""))
         site.install(package=debian_package.of_release())
         site.form(engine=engine)
-        site.everywhere("crm console enable; attrd_updater -n licence -U valid")
-        site.configure(SERVICE + ATTRIBUTE + LARGE)
+        site.everywhere(WORKER + "crm console enable; attrd_updater -n licence -U valid")
+        site.do(USERS)
+        site.configure(BARE + "primitive spare ocf:pacekeeper:Dummy\n" + ATTRIBUTE + LARGE)
         assert site.wait_running("one") == "node1"
         site.do("crm script run postgresql-ha node=node1 virtual-ip:ip=172.16.20.110")
         site.says("crm_attribute -l reboot -n master-db -G -N node2", "value=100\n")
         sql(site, "node1", SHOP)
         wait_served(site)
         old, since = versions(site), "select pg_postmaster_start_time()"
-        started = sql(site, "node1", since)
+        started, workers = sql(site, "node1", since), site.everywhere("systemctl show -p MainPID worker")
 
         with no_failed_insert(site), no_failed_request(site):
             site.everywhere(installation(site, debian_package.current()))
@@ -191,6 +227,10 @@ def test_no_request_fails_with_postgresql_the_console_and_transient_attributes(e
         for name in site.names:
             site.says("ss -Hltn", ":7630", on=name)
             assert 'value="valid"' in site.do("attrd_updater -n licence -Q", name)
+            assert console_access(site, name) == [("200", "200"), ("200", "200"), ("200", "403")]
+        assert site.everywhere("systemctl show -p MainPID worker") == workers
+        for resource in ("listed", "only", "web", "one", "role", "worker"):
+            site.do(f"cibadmin -Q -A \"//lrm_resource[@id='{resource}']/*[@operation='monitor'][@interval>0]\"")
         assert versions_in_use(site) == versions(site) != old
         assert findings(site, "crm cluster health --json") == set()
         assert (starts(site), sql(site, "node1", since), site.lab.fencings) == (1, started, [])
