@@ -23,7 +23,8 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.identity.admission import Applicant, Rejection, reject_duplicate
+from heartbeat.identity.admission import Applicant, Rejection, reject, reject_duplicate
+from heartbeat.identity.deadtime_agreement import DeadtimeAgreement
 from heartbeat.messages import (
     ClusterSettings,
     ControllerMessage,
@@ -147,6 +148,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._silent: tuple[Member, ...] = ()
         self._noted: set[Member | str] = set()
         self._strangers = IncompatiblePeers()
+        self._deadtimes = DeadtimeAgreement()
         self._admission.quiet_ms, self._admission.deadtime_ms = timing.quiet_ms, timing.deadtime_ms
 
     # admission
@@ -161,6 +163,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if isinstance(packet, Heartbeat):
             applicant = Applicant(sender, packet.origin, packet.sequence, address, packet.is_goodbye)
             if sender.name != self._name:
+                own_ms = self._timing.deadtime_ms
+                if reason := self._deadtimes.objection(packet, own_ms, now, is_starting=self._is_starting):
+                    return reject(applicant, "deadtime", reason)
                 return self._admission.screen(applicant, now, me=self._me, hears=packet.hears)
             if sender > self._me and self.view is not None and packet.view is None and not self._identity.is_in_doubt:
                 return reject_duplicate(applicant, str(Applicant(self._me, self._identity.origin)))
@@ -168,6 +173,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if isinstance(packet, LastWord) and sender.name != self._name:
             return self._admission.screen(Applicant(sender, None, address=address, has_ended=True), now)
         return None if self._admission.holder_of(sender.name) == sender else Rejection()
+
+    @property
+    def _is_starting(self) -> bool:
+        return not (self._was_member or self._membership.installed)
 
     def may_connect_to(self, peer: Member) -> bool:
         """Return whether to open a stream to a peer. A possible copy waits until the peer has admitted it."""
@@ -446,6 +455,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             quorate=self.quorum.quorate,
             origin=self._identity.origin,
             lease=self._fence_lease.message(self._voters, now),
+            starting_deadtime_ms=self._timing.deadtime_ms if self._is_starting else 0,
         )
         beat = self._announcer.next_heartbeat(self._advertised_state(), aside, now)
         self._promise.sent(self._announcer.sequence, now)

@@ -71,7 +71,7 @@ class Origin(msgspec.Struct, frozen=True, array_like=True):
     """`newcomer` if the process may be a copy of the node, and `duplicate` if it is known to be one."""
 
 
-Verdict = Literal["outdated", "superseded", "wait", "unfenced", "duplicate"]
+Verdict = Literal["outdated", "superseded", "wait", "unfenced", "duplicate", "deadtime"]
 """The reason why an incarnation is not admitted.
 
 - outdated: a later incarnation is known.
@@ -79,6 +79,7 @@ Verdict = Literal["outdated", "superseded", "wait", "unfenced", "duplicate"]
 - wait: the previous incarnation may still be sending heartbeats.
 - unfenced: the previous incarnation ran on another machine, which is not known to be down.
 - duplicate: both incarnations have been running at the same time.
+- deadtime: the node is starting with a different deadtime.
 """
 
 
@@ -139,6 +140,8 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     """
     origin: Origin | None = None
     lease: LeaseMessage | None = None
+    starting_deadtime_ms: int = 0
+    """The sender's deadtime, or 0 once its process has been a member."""
 
     @property
     def is_goodbye(self) -> bool:

@@ -148,8 +148,7 @@ DIRECTIVES: tuple[DirectiveHelp, ...] = (
         "Sets how long a node can be silent on all links before it is declared lost and failover begins. A shorter "
         "value makes failover faster, but a brief network outage or overload can then cause a healthy node to be "
         "fenced. Use at least three times keepalive. 'crm cluster timing' measures the delays in your cluster and "
-        f"recommends a value. {_SAME} Without fencing, a node with a longer deadtime keeps running its resources "
-        "while the other nodes start them.",
+        f"recommends a value. {_SAME} A node that starts with a different value is not admitted.",
         init="12s",
     ),
     _entry(

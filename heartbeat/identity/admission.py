@@ -114,7 +114,7 @@ class Admission:
             return reject_duplicate(applicant, str(holder.latest) if holder is not None else "an absent machine")
         if holder is None:
             if origin is not None and origin.role == "newcomer" and now < self._began_at + self.deadtime_ms:
-                return _reject(applicant, "wait", f"{applicant} may be a copy of {name}; waiting for the original")
+                return reject(applicant, "wait", f"{applicant} may be a copy of {name}; waiting for the original")
         elif applicant.member == holder.latest.member and not _is_other_process(applicant, holder.latest):
             holder.is_proven = holder.is_proven or me in hears
             return self._renew(holder, applicant, now)
@@ -144,7 +144,7 @@ class Admission:
         verdict: Verdict = "superseded" if was_member and _process(latest) in self._past_members else "outdated"
         # Another process must skip the whole generation, whatever its sequence number is.
         newest = (generation + 1, 0) if _is_other_process(applicant, latest) else (generation, latest.sequence)
-        return _reject(applicant, verdict, f"sent before {name} last restarted, or from a restored snapshot", newest)
+        return reject(applicant, verdict, f"sent before {name} last restarted, or from a restored snapshot", newest)
 
     def _objection(self, holder: _Holder, applicant: Applicant, now: Milliseconds) -> Rejection | None:
         """Return the reason why an incarnation with a higher generation may not replace the holder, if any."""
@@ -160,13 +160,13 @@ class Admission:
             is_concurrent = overlap_ms >= self.quiet_ms
             needed_ms = self.deadtime_ms if is_concurrent or _is_other_machine(applicant, latest) else self.quiet_ms
             if not latest.has_ended and now - holder.heard_at < needed_ms:
-                return _reject(applicant, "wait", f"{applicant} has started as {name}, but {latest} still is {name}")
+                return reject(applicant, "wait", f"{applicant} has started as {name}, but {latest} still is {name}")
         member = self._members.get(name)
         if member is None or not self._fencing or name in self._down:
             return None
         if is_concurrent or _is_other_machine(applicant, member):
             reason = f"{applicant} has started as {name}, but the previous {name}, {member}, has not been fenced"
-            return _reject(applicant, "unfenced", reason)
+            return reject(applicant, "unfenced", reason)
         return None
 
     def _first_seen(self, applicant: Applicant, now: Milliseconds) -> Milliseconds:
@@ -179,10 +179,11 @@ class Admission:
 def reject_duplicate(applicant: Applicant, original: str) -> Rejection:
     """Return the rejection of a machine that has run at the same time as the node whose name it uses."""
     reason = f"two machines run as {applicant.member.name}: {original} is the node, and {applicant} is refused"
-    return _reject(applicant, "duplicate", reason)
+    return reject(applicant, "duplicate", reason)
 
 
-def _reject(applicant: Applicant, verdict: Verdict, reason: str, newest: tuple[int, int] = (0, 0)) -> Rejection:
+def reject(applicant: Applicant, verdict: Verdict, reason: str, newest: tuple[int, int] = (0, 0)) -> Rejection:
+    """Return a rejection, with a denial if the sender can receive one."""
     origin = applicant.origin
     denial = None if origin is None else Denial(applicant.member, origin.nonce, verdict, reason, newest)
     return Rejection(reason, verdict, denial)

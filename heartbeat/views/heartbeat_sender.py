@@ -38,6 +38,7 @@ class HeartbeatExtras(msgspec.Struct, frozen=True):
     quorate: bool = False
     origin: Origin | None = None
     lease: LeaseMessage | None = None
+    starting_deadtime_ms: int = 0
 
 
 class Announcer:
@@ -139,6 +140,7 @@ class Announcer:
             newest=protocol_versions.NEWEST,
             origin=aside.origin,
             lease=aside.lease,
+            starting_deadtime_ms=aside.starting_deadtime_ms,
         )
         return SendDatagram((), heartbeat)
 

@@ -33,6 +33,8 @@ def _finding(sender: RefusedSender, *, is_missing: bool) -> Finding | None:
     if sender.verdict == "unfenced":
         instruction = "Wait for the fencing. If you have verified that the previous machine is powered off, confirm it"
         advice = advise(instruction, f"stonith_admin --confirm={node}")
+    elif sender.verdict == "deadtime":
+        advice = advise(f"Copy the timeouts in ha.cf from a member to {node}, and run 'heartbeat restart' on {node}")
     else:
         advice = advise(f"Wait for {node} to rejoin by itself. If it does not, check its log")
     text = f"node {node} is running, but is not admitted to the cluster"

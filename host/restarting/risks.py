@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from heartbeat.config.ha_cf_values import duration
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import CorosyncSnapshot, ReloadResult
 from manage.drill.quorum import Votes
@@ -104,16 +103,12 @@ def file_risks(trials: Mapping[str, ReloadResult], node: str) -> Iterator[str]:
             continue
         if _stream_ports(new).isdisjoint(_stream_ports(running)):
             yield f"{node} would use a different TCP port from {peer} and could not connect to it: {_COLD_START}"
-        if "deadtime" in new and (_beats_too_slowly(new, running) or _beats_too_slowly(running, new)):
-            yield f"keepalive and deadtime in ha.cf on {node} would make it lose contact with {peer}: {_COLD_START}"
+        if new.get("deadtime") != running.get("deadtime"):
+            yield f"{peer} would not admit {node}, whose ha.cf has a different deadtime: {_COLD_START}"
 
 
 def _stream_ports(settings: Mapping[str, str]) -> set[str]:
     return set(settings["udpport" if settings["streamport"] == "none" else "streamport"].split())
-
-
-def _beats_too_slowly(sender: Mapping[str, str], receiver: Mapping[str, str]) -> bool:
-    return duration(sender["keepalive"]) >= duration(receiver["deadtime"])
 
 
 def _corosync_risks(rings: Mapping[str, CorosyncSnapshot], node: str, *, is_cold_start: bool) -> Iterator[str]:

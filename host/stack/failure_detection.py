@@ -33,10 +33,7 @@ def set_deadtime(context: ProcedureContext, given_ms: int | None) -> NewTimeout:
     client = context.backend.client()
     nodes, off = times_of(client)
     if off:
-        text = (
-            f"timing: offline nodes ({', '.join(off)}) would rejoin with different timeouts and be declared "
-            "lost repeatedly"
-        )
+        text = f"timing: offline nodes ({', '.join(off)}) could not rejoin, because they would keep the old deadtime"
         raise ProcedureError(
             text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
         )

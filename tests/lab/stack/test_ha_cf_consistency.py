@@ -56,11 +56,14 @@ def test_differences_are_reported_and_removed_nodes_leave_no_ucast_line() -> Non
             said = told(first, line)
             assert sentence in said
             assert "'heartbeat restart'" not in said
-        assert sentence in told(third, "heartbeat restart")
-        lab.wait_for("node3 is back", partial(is_online, first, " ".join(NAMES)))
-        assert f"{sentence} in ha.cf, and these values are in effect" in told(first, "crm cluster health")
+        assert "would not admit node3" in told(third, "heartbeat restart")
+        third.run(["heartbeat", "restart", "-F"])
+        refusal = "deadtime is 30000ms in ha.cf on node3, but the cluster uses 15000ms"
+        lab.wait_for("node3 is refused", lambda: refusal in told(third, "heartbeat status"))
+        assert refusal in told(first, "crm cluster health")
         third.run(["sed", "-i", "s/^deadtime.*/deadtime 15/", HA_CF])
-        assert "node3: deadtime: 15000ms (currently 30000ms). Warning: A restart" in told(first, "crm cluster health")
+        third.run(["heartbeat", "restart"])
+        lab.wait_for("node3 is back", partial(is_online, first, " ".join(NAMES)))
 
         crm(third, "cluster leave -y")
         assert third.address not in first.file(HA_CF).read_text()

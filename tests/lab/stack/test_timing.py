@@ -44,7 +44,7 @@ def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_clust
     assert "some nodes have less than one hour of heartbeat measurements" in said(set_them)[1]
     lab.wait_for("node3 keeps what it measures", lambda: third.file(MEASURED).exists())
     third.stop()
-    assert "(node3) would rejoin with different timeouts" in said("crm -F cluster timing set 5")[1]
+    assert "(node3) could not rejoin" in said("crm -F cluster timing set 5")[1]
     third.run(["sh", "-c", f"cat >{MEASURED}"], stdin='[{"day":1,"measured_ms":3600000}]')
     cause = boottime_ms()
     third.start()

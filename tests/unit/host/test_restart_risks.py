@@ -56,8 +56,8 @@ def test_a_corosync_that_keeps_running_keeps_its_vote():
     [
         (with_keys("n1", REPLACED).taken, "would disconnect it from n2"),
         (member("n1", file="streamport 700").taken, "a different TCP port"),
-        (member("n1", file="keepalive 6\ndeadtime 30").taken, "lose contact with n2"),
-        (member("n1", file="keepalive 100ms\ndeadtime 1").taken, "lose contact with n2"),
+        (member("n1", file="deadtime 60").taken, "n2 would not admit n1"),
+        (member("n1", file="keepalive 100ms\ndeadtime 1").taken, "n2 would not admit n1"),
         (replace(member("n1").taken, ok=False, problems=("typo",)), "would fail to restart: typo"),
         (replace(member("n1").taken, restart_risks=("no link",)), "no link"),
         (member("n1", file="deadtime 30\nstreamport 694").taken, ""),
