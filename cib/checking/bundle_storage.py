@@ -1,8 +1,10 @@
-"""Warns about promotable bundles whose layout can start a replica without its data."""
+"""Detects the layouts and changes of bundles that can start a replica without its data."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+
+from msgspec.structs import replace
 
 from cib.configuration import ClusterOptions, fenceable_nodes
 from cib.document import Document
@@ -11,6 +13,7 @@ from cib.tree.xml import Element
 from cib.values.scalars import add_scores, boolean_or, leading_integer, score_or
 from cib.values.validation_reports import Report
 
+_EMPTY_REPLICA = "bundle.empty-replica"
 _MOUNT_OPTIONS = ("-v", "--volume", "--mount")
 
 
@@ -18,38 +21,74 @@ def check_bundle_storage(document: Document, options: ClusterOptions) -> Iterato
     """Yield a warning for each promotable bundle whose storage settings allow a replica without data to be promoted."""
     for bundle in document.root.iterfind("configuration/resources/bundle[primitive]"):
         for runtime in bundle.iterchildren("podman", "docker"):
-            if text := _risk(bundle, runtime, _hosts(document, options, bundle.get("id", ""))):
-                yield Report("bundle.storage", "warning", text, "bundle", bundle.get("id", ""), bundle.sourceline or 0)
+            if found := _risk(bundle, runtime, _hosts(document, options, bundle.get("id", ""))):
+                yield Report(found[0], "warning", found[1], "bundle", bundle.get("id", ""), bundle.sourceline or 0)
 
 
-def _risk(bundle: Element, runtime: Element, hosts: int) -> str:
+def with_bundle_errors(introduced: list[Report], before: Element, after: Element) -> list[Report]:
+    """Return the problems that a change introduces, with an error for each new way to lose a replica's data.
+
+    A layout that already exists remains a warning, because its storage may be shared.
+    """
+    reports = [replace(each, severity="error") if each.code == _EMPTY_REPLICA else each for each in introduced]
+    return [*reports, *_check_renamed_bundles(before, after)]
+
+
+def _check_renamed_bundles(before: Element, after: Element) -> Iterator[Report]:
+    """Yield an error for each new bundle that replaces another one under the same `source-dir-root`."""
+    old, new = _directory_roots(before), _directory_roots(after)
+    removed = {root: name for name, roots in old.items() if name not in new for root in roots}
+    for name in sorted(new.keys() - old.keys()):
+        for root in sorted(new[name] & removed.keys()):
+            text = (
+                f"the replicas would start with empty directories, because their data is in {root}/{removed[root]}-N. "
+                f"Stop the bundle, rename these directories to {name}-N on every host, and repeat the change with force"
+            )
+            yield Report("bundle.renamed", "error", text, "bundle", name)
+
+
+def _directory_roots(cib: Element) -> dict[str, set[str]]:
+    return {
+        bundle.get("id", ""): {
+            root for each in bundle.iter("storage-mapping") if (root := each.get("source-dir-root", "").rstrip("/"))
+        }
+        for bundle in cib.iterfind("configuration/resources/bundle")
+    }
+
+
+def _risk(bundle: Element, runtime: Element, hosts: int) -> tuple[str, str] | None:
+    """Return the code and the text of a warning."""
     promoted = leading_integer(runtime.get("promoted-max", runtime.get("masters"))) or 0
     if promoted < 1:
-        return ""
+        return None
     writable = [each for each in bundle.iter("storage-mapping") if "ro" not in each.get("options", "").split(",")]
     if not (writable or any(word.startswith(_MOUNT_OPTIONS) for word in runtime.get("options", "").split())):
-        return (
+        return "bundle.storage", (
             "the bundle has no writable storage-mapping, so a restarted container loses its data and "
             "may still be promoted. Map the data directory to the host"
         )
     replicas = leading_integer(runtime.get("replicas")) or promoted
     per_host = leading_integer(runtime.get("replicas-per-host")) or 1
     if hosts < 2:
-        return ""
+        return None
     if hosts * per_host > replicas:
-        return (
-            f"{hosts} hosts have room for more than replicas={replicas}, so a replica can move to "
+        return _EMPTY_REPLICA, (
+            "the hosts have room for more replicas than the bundle has, so a replica can move to "
             "another host. It starts there without its data, and is promoted if no other replica is "
             "eligible. Unless the storage is shared, increase 'replicas' or ban the bundle from the "
             "spare hosts"
         )
-    if writable and all(each.get("source-dir-root") for each in writable):
-        return (
+    if any(each.get("source-dir-root") and not _holds_logs(each) for each in writable):
+        return _EMPTY_REPLICA, (
             "replicas can swap hosts when the whole cluster restarts. With source-dir-root, each "
             "replica has its own directory on its host, so a replica that moved starts without its "
             "data. Unless the storage is shared, run one replica on each host and use source-dir"
         )
-    return ""
+    return None
+
+
+def _holds_logs(mapping: Element) -> bool:
+    return not {"log", "logs"}.isdisjoint(mapping.get("target-dir", "").split("/"))
 
 
 def _hosts(document: Document, options: ClusterOptions, bundle: str) -> int:

@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.access.new_masks import MASKED
+from cib.checking.bundle_storage import with_bundle_errors
 from cib.checking.ignored_settings import check_ignored_settings
 from cib.configuration import voteless_nodes, voters
 from cib.document import Document
@@ -77,6 +78,7 @@ def check_change(
     if backend.live or policy.as_live or policy.agent_source is not None:
         reports += _check_removed_nodes(change)
     reports = _with_loop_errors(problems(change, since_base=True, agents=reports), policy)
+    reports = with_bundle_errors(reports, change.base, change.cib)
     return [each for each in reports if each not in policy.overridden]
 
 

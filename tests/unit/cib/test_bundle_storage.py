@@ -7,6 +7,7 @@ from cib.document import Document
 
 STORAGE = '<storage><storage-mapping id="data" source-dir="/srv" target-dir="/data"/></storage>'
 PER_REPLICA = STORAGE.replace("source-dir", "source-dir-root")
+SECOND = '<storage-mapping id="other" source-dir-root="/own" target-dir="{}"/></storage>'
 BAN = '<rsc_location id="ban" rsc="b" node="n3" score="-INFINITY"/>'
 TWO, THREE = (f'replicas="{count}" promoted-max="1"' for count in (2, 3))
 
@@ -15,12 +16,14 @@ TWO, THREE = (f'replicas="{count}" promoted-max="1"' for count in (2, 3))
     ("runtime", "storage", "constraints", "expected"),
     [
         (THREE, STORAGE, "", ""),
-        (TWO, STORAGE, "", "3 hosts have room for more than replicas=2"),
-        (TWO, PER_REPLICA, "", "3 hosts"),
+        (TWO, STORAGE, "", "room for more"),
+        (TWO, PER_REPLICA, "", "room for more"),
         (THREE, PER_REPLICA, "", "can swap hosts"),
+        (THREE, STORAGE.replace("</storage>", SECOND.format("/var/lib/db")), "", "can swap hosts"),
+        (THREE, STORAGE.replace("</storage>", SECOND.format("/var/log/db")), "", ""),
         (TWO, STORAGE, BAN, ""),
-        (TWO, STORAGE, BAN.replace("/>", ' role="Promoted"/>'), "3 hosts"),
-        (f'{THREE} replicas-per-host="2"', STORAGE, "", "3 hosts"),
+        (TWO, STORAGE, BAN.replace("/>", ' role="Promoted"/>'), "room for more"),
+        (f'{THREE} replicas-per-host="2"', STORAGE, "", "room for more"),
         ('promoted-max="3"', STORAGE, "", ""),
         ('replicas="2"', "", "", ""),
         (THREE, "", "", "no writable storage-mapping"),
@@ -35,6 +38,6 @@ def test_layouts(runtime, storage, constraints, expected):
     <primitive id="db" class="ocf" provider="heartbeat" type="redis"/></bundle></resources>
     <constraints>{constraints}</constraints></configuration><status/></cib>"""
 
-    warnings = [each.text for each in check(Document.from_bytes(cib.encode())) if each.code == "bundle.storage"]
+    warnings = [each.text for each in check(Document.from_bytes(cib.encode())) if each.code.startswith("bundle.")]
 
     assert [expected in text for text in warnings] == ([True] if expected else [])
