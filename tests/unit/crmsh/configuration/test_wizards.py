@@ -58,9 +58,7 @@ def test_configuration_from_example_values_passes_all_checks(name: str, everythi
     for there in (each.example for each in wizard.parameters if each.kind == "service"):
         copy.enter(f"primitive {there} ocf:pacekeeper:Dummy")
     apply_wizard(copy, fill(wizard, given))
-    agents = [
-        each for each in check_agents(copy, None, whole=True) if each.code not in ("agent.missing", "agent.enabled")
-    ]
+    agents = [each for each in check_agents(copy, None, whole=True) if each.code != "agent.missing"]
     reports = [*verify_cib(to_line(copy.cib).encode()), *agents]
     assert [report.sentence() for report in reports] == []
     with pytest.raises(WizardError, match="is in use by"):
