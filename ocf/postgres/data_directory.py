@@ -59,6 +59,12 @@ class DataDirectory:
         """Return whether a primary has written its last WAL record."""
         return self._state() == _SHUT_DOWN
 
+    def filled_unlogged_tables(self) -> list[str]:
+        """Return the files of unlogged tables with rows. Only a table has an empty initialisation fork."""
+        forks = (*self.path.glob("base/*/*_init"), *self.path.glob("pg_tblspc/*/*/*/*_init"))
+        tables = (each.with_name(each.name.removesuffix("_init")) for each in forks if not each.stat().st_size)
+        return sorted(str(each.relative_to(self.path)) for each in tables if each.exists() and each.stat().st_size)
+
     def last_checkpoint(self) -> Position:
         """Return a position that the WAL has reached, without reading the WAL. Raises OSError."""
         return Position(self.timeline(), int.from_bytes(self._control()[32:40], sys.byteorder))

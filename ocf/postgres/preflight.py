@@ -120,9 +120,9 @@ def _data_problems(instance: Instance, is_primary: bool) -> Iterator[str]:
             instance.installation.own_config()
     elif data.has_unfinished_restore():
         yield f"{data.path} holds a restored backup. Complete its recovery, and stop the server"
-    elif is_primary and (tables := _unlogged_tables(data.path)):
+    elif is_primary and (tables := data.filled_unlogged_tables()):
         yield (
-            f"unlogged tables are emptied at every start, and these contain data: {', '.join(tables[:_NAMED_FILES])}. "
+            f"a failover empties unlogged tables, and these contain data: {', '.join(tables[:_NAMED_FILES])}. "
             "Find them in pg_class with relpersistence = 'u', and execute ALTER TABLE ... SET LOGGED or TRUNCATE"
         )
 
@@ -134,13 +134,6 @@ def _tablespace_problems(instance: Instance, directories: list[str]) -> Iterator
             is_writable = os.access(existing, os.W_OK, effective_ids=True)
         if not is_writable or (existing == path and any(path.iterdir())):
             yield f"the tablespace {path} must be an empty directory of user {instance.installation.owner.pw_name}"
-
-
-def _unlogged_tables(pgdata: Path) -> list[str]:
-    """Return the files of unlogged tables with rows. Only a table has an empty initialisation fork."""
-    forks = (*pgdata.glob("base/*/*_init"), *pgdata.glob("pg_tblspc/*/*/*/*_init"))
-    tables = (each.with_name(each.name.removesuffix("_init")) for each in forks if not each.stat().st_size)
-    return sorted(str(each.relative_to(pgdata)) for each in tables if each.exists() and each.stat().st_size)
 
 
 def _data_warnings(instance: Instance, is_primary: bool) -> Iterator[str]:

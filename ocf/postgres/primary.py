@@ -109,7 +109,9 @@ def _resume(instance: Instance, standby_names: str) -> None:
     memory = instance.memory
     instance.server.stop(instance.remaining_s / 4)
     instance.config.remove_old_files()
+    instance.accept_settings()
     instance.config.write_primary_role(standby_names)
+    instance.restore_access()
     memory.is_promoted, memory.waits_since, memory.leaving = True, None, {}
     instance.save()
     instance.installation.remove(instance.data.path / "standby.signal")

@@ -8,6 +8,8 @@ from ocf.agent import Exit, fail
 from ocf.postgres import repairs, supervision, upkeep
 from ocf.postgres.data_directory import DIGEST_LENGTH
 from ocf.postgres.instance import Instance
+from ocf.postgres.primary import can_resume
+from ocf.postgres.promotion_rules import PRIMARY_SCORE
 from ocf.postgres.queries import QueryError, SourceStatus, StandbyStatus
 from ocf.postgres.records import Position, Record, Report, State
 from ocf.postgres.repair_rules import (
@@ -32,6 +34,8 @@ _STALLED_FORK_S = 4.0
 """How long a standby may stay at the end of an old timeline, although it can reach the primary."""
 _STALLED_SEGMENT_S = 30.0
 """The same for a server that accepts no queries, whose progress is known only in whole WAL files."""
+_AWAIT_PROMOTION_S = 120.0
+"""How long a former primary stays down to keep its unlogged tables. Other nodes may need its position after that."""
 
 
 def maintain(instance: Instance) -> Report | None:
@@ -102,6 +106,8 @@ def _advance(instance: Instance) -> Report:
         supervision.declare(instance)  # The start may fail.
         if instance.data.is_empty() or instance.jobs.is_damaged():
             return repairs.obtain_data(instance, record)
+        if record is None and (report := _await_promotion(instance)):
+            return report
         instance.launch_standby()
         server.wait_until_ready(_READY_S)
     _choose_source(instance, record)
@@ -128,6 +134,18 @@ def _advance(instance: Instance) -> Report:
     report = _follow(instance, record, status)
     if has_changed:
         memory.steady = None
+    return report
+
+
+def _await_promotion(instance: Instance) -> Report | None:
+    """Return a report if the server must stay down until its promotion. Recovery empties unlogged tables."""
+    data, token = instance.data, instance.memory.token
+    if not (can_resume(instance) and data.has_written_shutdown_checkpoint() and data.filled_unlogged_tables()):
+        return None
+    report = instance.with_checkpoint(Report(State.STOPPED, token))
+    if instance.verdict(report).score != PRIMARY_SCORE or _unchanged_s(instance, "down", token) >= _AWAIT_PROMOTION_S:
+        return None
+    instance.notes.append("PostgreSQL stays stopped until its promotion, so that the unlogged tables keep their rows")
     return report
 
 

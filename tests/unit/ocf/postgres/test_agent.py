@@ -7,6 +7,7 @@ import signal
 import pytest
 
 from ocf.agent import Exit
+from ocf.postgres import standby as standby_role
 from ocf.postgres.promotion_rules import NEVER, after_forced_promotion
 from ocf.postgres.records import State
 from tests.postgresql import NEEDS_NEWER, NEWER
@@ -79,6 +80,37 @@ def test_a_stopped_standby_with_all_data_takes_over_from_a_stopped_primary(pair)
     b.act("start")
     pair.until(lambda: b.score != NEVER, b)
     assert b.act("promote") == Exit.OK
+
+
+def test_a_restart_keeps_the_unlogged_tables_and_applies_new_settings(pair):
+    a = pair.a
+    a.sql("create unlogged table u as select 42")
+    assert [a.act(action) for action in ("demote", "monitor")] == [Exit.OK] * 2
+    pair.everywhere("stop")
+    pair.settings = "max_files_per_process=777"
+    pair.everywhere("start")
+    pair.promote(a)
+    assert a.sql("table u", "show max_files_per_process").split() == ["42", "777"]
+
+
+def test_a_primary_with_unlogged_tables_becomes_a_standby_after_a_switchover(pair):
+    a, b = pair.nodes
+    a.sql("create unlogged table u as select 42")
+    assert [a.act(action) for action in ("demote", "monitor")] == [Exit.OK] * 2
+    pair.promote(b)
+    assert a.sql("select count(*) from t") == "1"
+
+
+def test_a_primary_with_unlogged_tables_that_is_not_promoted_takes_part_in_a_comparison(pair, monkeypatch):
+    a, b = pair.nodes
+    a.sql("create unlogged table u as select 42")
+    a.act("demote")
+    pair.everywhere("stop")
+    shutil.rmtree(b.home / "run")  # a reboot
+    pair.everywhere("start")
+    assert "stays stopped until its promotion" in a.note
+    monkeypatch.setattr(standby_role, "_AWAIT_PROMOTION_S", 1)
+    pair.promote(b)
 
 
 def test_a_renamed_database_keeps_its_record(pair):
