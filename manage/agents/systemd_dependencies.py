@@ -1,38 +1,18 @@
-"""Analyse systemd unit files to find aliases, and units that systemd would start outside the cluster's control.
-
-See systemd.unit(5) for aliases and dependencies, and systemd.socket(5), systemd.timer(5), systemd.path(5) and
-systemd.automount(5) for activation.
-"""
+"""Analyses the aliases and dependencies in systemd unit files. See systemd.unit(5)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple
 
 from lrmd.classes.agent_class import entries, read_text
-from lrmd.classes.systemd import GENERATED, SystemdClass, unit_name
+from lrmd.classes.systemd import SystemdClass, unit_name
 from lrmd.systemd.unit_states import NO_OP_PROGRAMS
 
 _LINKS = (".wants", ".requires", ".upholds")
 """The suffixes of the directories that contain symlinks to enabled units."""
 _PULLS = ("Wants", "Requires", "BindsTo", "Upholds", "Sockets")
-_TRIGGERS = {".socket": "Service", ".timer": "Unit", ".path": "Unit", ".automount": ""}
-"""The unit types that activate other units, each with the setting that overrides the activated unit's name."""
-_AT_EVERY_BOOT = ("sysinit.target", "basic.target", "multi-user.target")
-_CLUSTER_UNITS = ("heartbeat.service", "pacemaker.service", "corosync.service")
-
-
-class AutostartCause(NamedTuple):
-    """A dependency that makes systemd start a unit automatically.
-
-    The field `by` names the unit that pulls in `unit`.
-    """
-
-    unit: str
-    """The unit to disable: either the affected unit or one that pulls it in."""
-    by: str
 
 
 class UnitDependencies:
@@ -53,27 +33,6 @@ class UnitDependencies:
     def is_install_alias(self, name: str) -> bool:
         """Return whether the name is an alias that exists only while its unit is enabled."""
         return unit_name(name) in self._setting_values(self.canonical_name(name), "Alias")
-
-    def autostart_cause(self, name: str, seen: frozenset[str] = frozenset()) -> AutostartCause | None:
-        """Return the reason why systemd starts this unit automatically, usually at boot, or None."""
-        unit = self.canonical_name(name)
-        if unit in seen or unit in _CLUSTER_UNITS or self._units.is_masked(unit):
-            return None
-        others = []
-        for place in self._links.get(unit, ()):
-            if not place.parent.name.startswith(GENERATED) or place.stem.endswith(".target"):
-                return AutostartCause(short_unit_name(unit), place.stem)
-            others.append(place.stem)  # A generated link survives `disable`, so check the other unit.
-        others += [other for other in self._files if unit in self._setting_values(other, *_PULLS)]
-        if target := next((other for other in others if other in _AT_EVERY_BOOT), None):
-            return AutostartCause(short_unit_name(unit), target)
-        return next(filter(None, (self.autostart_cause(other, seen | {unit}) for other in others)), None)
-
-    def triggers(self, name: str) -> list[str]:
-        """Return the socket, timer, path and automount units that can activate this unit."""
-        unit = self.canonical_name(name)
-        found = (each for each in self._files if Path(each).suffix in _TRIGGERS and not self._units.is_masked(each))
-        return [each for each in found if self._triggered(each) == unit]
 
     def pulls(self, name: str) -> list[str]:
         """Return the units that this unit pulls in when it starts."""
@@ -115,15 +74,6 @@ class UnitDependencies:
             if path.suffix == ".conf"
         }
         return [found[name] for name in sorted(found)]
-
-    def _triggered(self, trigger: str) -> str:
-        path = Path(trigger)
-        if self._setting_values(trigger, "Accept")[-1:] in (["yes"], ["true"], ["on"], ["1"]):
-            return ""  # Each connection starts its own template instance.
-        named = self._setting_values(trigger, _TRIGGERS[path.suffix])
-        return self.canonical_name(
-            named[-1] if named else path.stem + (".mount" if path.suffix == ".automount" else "")
-        )
 
     def _setting_values(self, unit: str, *settings: str) -> list[str]:
         """Return the values of the given settings from a unit's file and drop-ins, split into words."""

@@ -119,10 +119,10 @@ def test_a_join_refuses_a_running_copy_and_lists_the_missing_files():
         site.install([new])
         site.do("systemctl enable --now nginx", new)
         join = f"pacekeeper {join_line(site.do('crm cluster add'))} -y --standby"
-        assert "run 'systemctl disable --now nginx.service'" in site.ask(join, new)
+        assert "run 'systemctl stop nginx.service'" in site.ask(join, new)
         site.do("test ! -e /etc/ha.d/ha.cf; systemctl stop nginx", new)
         output = site.do(f"{join} 2>&1", new)
-        assert "systemd starts nginx automatically" in output
+        site.says("systemctl show -P Description nginx", "only by the cluster", on=new)
         assert re.search("web may fail on node2: /etc/nginx/conf.d/site.conf is missing", output), output
         site.do("crm resource copy-files web; test -e /etc/nginx/conf.d/site.conf", new)
         site.settle()

@@ -126,7 +126,7 @@ def set_up_both_services(site: Site) -> None:
     site.do("systemctl start haproxy", "node1")
     refusal = site.ask(shop[1].commands[0], "node2")
     assert "haproxy is already running on node1" in refusal
-    assert "Run 'systemctl disable --now haproxy' on node1" in refusal
+    assert "Run 'systemctl stop haproxy' on node1" in refusal
     prepare_node(site, "node1")
     for each in (*shop, *database):
         assert "WARNING" not in site.do(f"exec 2>&1\n{each.text}", "node2")
