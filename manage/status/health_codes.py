@@ -221,6 +221,7 @@ MEANINGS = {
     "upgrade.probe": "The installed agent would find a resource in another state.",
     "upgrade.start": "The next start of a resource would fail with the installed agent.",
     "upgrade.unsupported": "A machine runs a release before 1.2, which cannot be upgraded directly.",
+    "upgrade.user-access": "The installed version would restrict a user who has full access now.",
     "live.not-run": "No result of the checks that query the nodes is available.",
     "health.not-run": "The DC's background check failed. Only health alerts report this code.",
     "test.ok": "An administrator requested a test of the health alerts.",

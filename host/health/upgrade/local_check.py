@@ -13,6 +13,7 @@ from host.health.upgrade.agents import about_agents, about_boot_addresses
 from host.health.upgrade.default_monitors import about_default_monitors
 from host.health.upgrade.on_nodes import NOT_RUN
 from host.health.upgrade.supported_releases import query_unsupported_releases
+from host.health.upgrade.user_access import about_user_access
 from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
@@ -71,6 +72,7 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
             summary = f"the cluster software on {name} would not start"
             yield Finding.of(WRONG, "upgrade.cannot-start", summary, error, node=name)
         yield from _about_configuration(document)
+        yield from about_user_access(document)
     yield from about_boot_addresses(document, node)
     yield from about_agents(document, cluster, node, deadline)
     yield from about_default_monitors(cluster, node, deadline)
