@@ -153,7 +153,9 @@ class DcClients:
         return bool(self._waiting)
 
     def idle(self, state: ClusterState) -> None:
-        """Reply to the clients that are waiting for the cluster to become idle."""
+        """Reply to the clients that are waiting for the cluster to become idle, unless a fencing is in progress."""
+        if self._execution.fencings.is_busy:
+            return
         for origin, number in self._waiting:
             self._answer(origin, number, state)
         self._waiting.clear()

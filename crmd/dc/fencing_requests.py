@@ -175,6 +175,11 @@ class FencingRequests:
         requested = (entry.target for entry in self._requests.values() if entry.action != "on")
         return list(dict.fromkeys((*requested, *self._failures)))
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether a fencer is working on a request. The request may have outlived its transition."""
+        return bool(self._requests)
+
     def is_in_progress(self, transition: int, action: Action) -> bool:
         """Return whether a fencer is working on this action, as opposed to the action waiting for a retry."""
         asked = ((entry.transition, entry.action_id) for entry in self._requests.values())
