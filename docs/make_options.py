@@ -31,10 +31,11 @@ BEGINNING = """\
 
 This page lists the cluster options, resource meta attributes and operation attributes, with their defaults.
 Names must match exactly: the cluster ignores `is_managed`. A commit, `crm configure verify` and `crm cluster health`
-warn about misspelt or misplaced names and invalid values. Custom meta attributes and operation parameters are allowed.
+warn about misspelt or misplaced names and invalid values. A commit rejects a new misspelt name. Custom meta attributes
+and operation parameters are allowed.
 
 - A **duration** is a number of seconds, or a number with a unit: `500ms`, `30s`, `2min`, `1h` or `PT1M30S`. Decimal
-  places are ignored, so write `1500ms` instead of `1.5s`.
+  places are rejected, so write `1500ms` instead of `1.5s`.
 - A **score** is an integer, `INFINITY` or `-INFINITY`.
 - An option without a listed **default** is unset by default.
 - Some Pacemaker options are accepted but have no effect. `crm configure` warns when you set such an option.
