@@ -206,7 +206,7 @@ MEANINGS = {
     "surroundings.run-disk-full": "The filesystem of the run directory is full.",
     "surroundings.run-disk-read-only": "The run directory is read-only.",
     "surroundings.run-disk-stalled": "Writing to the run directory hangs.",
-    "surroundings.unit-enabled": "systemd also starts a managed service at boot.",
+    "surroundings.unit-enabled": "A managed unit starts at boot, because it has no start guard.",
     "surroundings.unmanaged-copy": "A managed service was also started outside the cluster.",
     "upgrade.ok": "The installed version would not stop or move any resource.",
     "upgrade.boot-address": "A node also adds a virtual IP at boot.",

@@ -79,22 +79,16 @@ def test_faults_of_a_web_server(site: Site) -> None:
     is_served(site, "web", "node1")
 
     # Started by hand on a second node.
-    site.do("systemctl start apache2", "node2")
+    refusal = site.ask("systemctl start apache2 2>&1; systemctl status apache2", "node2")
+    override = re.search(r"touch /run/\S+\.allow", refusal)[0]
+    site.do(f"! systemctl is-active apache2 && {override} && systemctl start apache2", "node2")
     tells(site, r"^CRITICAL     apache is running on node2 outside cluster control, .* on node1.*Stop the extra copy")
     site.do("test ! -e /run/systemd/system/apache2.service.d; systemctl stop apache2", "node2")  # told, not touched
     assert "outside cluster control" not in site.ask("crm cluster health")
 
-    # Its unit is enabled, and the node boots.
-    site.do("systemctl enable apache2", "node2")
-    advice = tells(site, r"node2.*(systemctl disable [\w.]+)")[1]
-    site.do("systemctl stop heartbeat; systemctl start apache2; systemctl start heartbeat", "node2")
-    tells(
-        site,
-        r"apache found running on node2 .*the unit is enabled in systemd.* as well as on node1",
-        "crm history incidents",
-    )
-    site.do(advice, "node2")
-    assert "systemctl disable" not in site.ask("crm cluster health")
+    # Started by hand while the cluster software is stopped.
+    site.do(f"systemctl stop heartbeat; {override}; systemctl start apache2; systemctl start heartbeat", "node2")
+    tells(site, r"apache found running on node2 .* as well as on node1", "crm history incidents")
     is_served(site, "web", "node1")
 
     # An upgrade has renamed the unit: systemd makes one of the init script, which is active whatever happens.

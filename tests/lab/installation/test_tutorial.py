@@ -101,7 +101,7 @@ def test_the_web_service_fails_over_and_back_with_the_output_shown(site: Site) -
     for node in NODES:
         install = block("tutorial.md", "On both nodes, install Pacekeeper")
         run_in_terminal(site, install.replacing({"fence-agents": FENCE_AGENTS[type(site[node])]}), node)
-        paste(site, block("tutorial.md", "disable its systemd unit"), node)
+        paste(site, block("tutorial.md", "Stop its systemd unit"), node)
     init = block("tutorial.md", "On node1, create a cluster")
     if isinstance(site["node1"], Debian13Node):
         init = init.replacing({"shop": "shop -i eth0"})  # as the tutorial advises for several networks

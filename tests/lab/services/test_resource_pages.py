@@ -52,8 +52,7 @@ def wait_for_page(site: Site, text: str) -> None:
 
 @watching("resources", "constraints", "failures", "crm")
 def test_resources_constraints_and_shell_examples(site: Site) -> None:
-    disable = block("resources.md", "Disable its unit on every node")
-    site.do(disable, "node2")
+    site.do(block("resources.md", "Stop its unit on every node"), "node2")
     *creation, deletion = blocks("resources.md")
     for example in creation:
         paste(site, example)
@@ -124,14 +123,14 @@ def test_virtual_ip_recipe(site: Site) -> None:
 
 @watching("web-server")
 def test_apache_recipe(site: Site) -> None:
-    site.everywhere(block("web-server.md", "Disable Apache's unit"))
+    site.everywhere(block("web-server.md", "Stop Apache's unit"))
     paste(site, block("web-server.md", "create the Apache resource"))
     wait_for_page(site, "<html")
 
 
 @watching("web-server")
 def test_nginx_recipe(site: Site) -> None:
-    site.everywhere(block("web-server.md", "Disable Nginx's unit"))
+    site.everywhere(block("web-server.md", "Stop Nginx's unit"))
     paste(site, block("web-server.md", "create the Nginx resource"))
     wait_for_page(site, "<html")
 

@@ -112,20 +112,7 @@ def test_misspelt_provider_and_unsupported_class_are_errors() -> None:
     assert "the class 'upstart' is not supported" in standard
 
 
-def test_a_unit_that_systemd_starts_at_boot_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
-    for name in ("web", "db"):
-        (tmp_path / f"{name}.service").write_text("[Service]\n")
-    (tmp_path / "multi-user.target.wants").mkdir()
-    (tmp_path / "multi-user.target.wants/web.service").symlink_to(tmp_path / "web.service")
-    assert sentences(*(f"primitive {unit} op stop timeout=100s" for unit in ("a systemd:web", "b systemd:db"))) == [
-        "warning: primitive 'a': systemd starts web automatically (through multi-user.target), "
-        "so the service can run on several nodes at once and corrupt shared data. "
-        "Disable the unit: run 'systemctl disable web' on every node"
-    ]
-
-
-def test_advice_is_to_disable_the_parent_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wrapper_unit_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As Debian's PostgreSQL: a generator ties each database to postgresql.service, which runs nothing."""
     own, generated = tmp_path / "system", tmp_path / "generator"
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", f"{own}:{generated}")
@@ -136,20 +123,12 @@ def test_advice_is_to_disable_the_parent_unit(tmp_path: Path, monkeypatch: pytes
     (generated / "db.service.wants/db@main.service").symlink_to(own / "db@.service")
     timely = "op stop timeout=100s"
     assert sentences(f"primitive a systemd:db@main {timely}") == []
-    (own / "multi-user.target.wants/db.service").symlink_to(own / "db.service")
-    disable = (
-        "automatically (through multi-user.target), "
-        "so the service can run on several nodes at once and corrupt shared data. "
-        "Disable the unit: run 'systemctl disable db' on every node"
-    )
-    assert sentences(f"primitive a systemd:db@main {timely}", f"primitive b systemd:db {timely}") == [
-        f"warning: primitive 'a': systemd starts db@main {disable}",
-        f"warning: primitive 'b': systemd starts db {disable}",
+    assert sentences(f"primitive b systemd:db {timely}") == [
         "warning: primitive 'b': db is a wrapper unit without processes, so a failure goes unnoticed. "
         "Use db@main as the resource instead",
     ]
     (own / "db@.service").write_text("[Unit]\nPartOf=db.service\n[Service]\nExecStart=/usr/bin/db %i\n")
-    assert sentences(f"primitive b systemd:db {timely}") == [f"warning: primitive 'b': systemd starts db {disable}"]
+    assert sentences(f"primitive b systemd:db {timely}") == []
 
 
 def with_units(directory: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str]) -> None:
@@ -164,60 +143,16 @@ def with_units(directory: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str
             (directory / name).write_text(text)
 
 
-WEB = {"web.service": "[Service]\n"}
-ENABLED = {"multi-user.target.wants/web.service": "->web.service"}
-SOCKET = {"web.socket": "[Socket]\n", "sockets.target.wants/web.socket": "->web.socket"}
-TIMER = {"daily.timer": "[Timer]\nUnit=www.service\n", "timers.target.wants/daily.timer": "->daily.timer"}
-APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->app.service"}
+def test_an_alias_that_needs_an_enabled_unit_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with_units(tmp_path, monkeypatch, {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"})
+    (found,) = sentences("primitive a systemd:www")
+    assert "only while web is enabled. Use the agent systemd:web instead" in found
 
 
-@pytest.mark.parametrize(
-    ("units", "name", "told"),
-    [
-        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["'systemctl disable web'"]),
-        (
-            {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"},
-            "www",
-            ["only while web is enabled. Use the agent systemd:web instead"],
-        ),
-        ({**WEB, **SOCKET}, "web", ["'systemctl disable --now web.socket'"]),
-        ({**WEB, **SOCKET, "web.socket": "[Socket]\nAccept=yes\n"}, "web", []),
-        ({**WEB, **SOCKET, "web.socket": "[Socket]\nService=other.service\n"}, "web", []),
-        ({**WEB, "web.socket": "[Socket]\n"}, "web", []),
-        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["'systemctl disable --now daily.timer'"]),
-        (
-            {**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"},
-            "web",
-            ["web.path can start web"],
-        ),
-        (
-            {"web.service": "[Unit]\nRequires=web.socket\n", "web.socket": "[Socket]\n"},
-            "web",
-            ["Create a systemd:web.socket resource, and list it before this resource in a group"],
-        ),
-        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app'"]),
-        ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
-    ],
-)
-def test_unit_aliases_and_activators_are_detected(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str], name: str, told: list[str]
-) -> None:
-    with_units(tmp_path, monkeypatch, units)
-    found = sentences(f"primitive a systemd:{name} op stop timeout=100s")
-    assert len(found) == len(told)
-    assert all(part in sentence for part, sentence in zip(told, found, strict=True))
-
-
-def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    line = "primitive a ocf:pacekeeper:nginx op stop timeout=100s"
-    with_units(tmp_path, monkeypatch, {"nginx.service": "[Service]\n"})
-    assert sentences(line) == []
-    with_units(tmp_path, monkeypatch, {"multi-user.target.wants/nginx.service": "->nginx.service"})
-    assert sentences(line) == [
-        "warning: primitive 'a': systemd starts nginx automatically (through multi-user.target), "
-        "and this resource starts a second instance of the same server. Two instances can corrupt shared data. "
-        "Stop and disable the unit: run 'systemctl disable --now nginx' on every node"
-    ]
+def test_an_enabled_unit_causes_no_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    enabled = {"nginx.service": "[Service]\n", "multi-user.target.wants/nginx.service": "->nginx.service"}
+    with_units(tmp_path, monkeypatch, enabled)
+    assert sentences("primitive a systemd:nginx", "primitive b ocf:pacekeeper:nginx") == []
 
 
 def test_short_stop_timeout_gives_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

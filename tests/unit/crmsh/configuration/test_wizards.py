@@ -220,7 +220,7 @@ def test_each_wizard_has_a_lab_test_that_follows_its_page() -> None:
 
 def test_preparation_steps_use_the_given_values(cib: Path) -> None:
     said = run(cib, "script show service unit=shop@main id=shop").out
-    assert "\nsystemctl disable --now shop@main\n" in said
+    assert "\nsystemctl stop shop@main\n" in said
     assert said.endswith("Example: crm script run service id=shop unit=shop@main virtual-ip:ip=192.0.2.10\n")
     assert run(cib, "script show service all").out == run(cib, "script show service").out
     assert "did you mean 'unit'" in run(cib, "script show service unti=shop").err
