@@ -73,6 +73,7 @@ MEANINGS = {
     "notices.quorum-basis": "A special quorum rule applies to the partition.",
     "notices.read-only": "The configuration is read-only, because an absent node may have a newer one.",
     "notices.remote-awaited": "The cluster waits for a connection to remote nodes.",
+    "notices.remote-unreachable": "A remote node in maintenance does not answer.",
     "notices.repeating": "The cluster keeps repeating the same actions.",
     "notices.scheduler-failed": "The last scheduler run failed, so the cluster starts, stops and recovers nothing.",
     "notices.startup-wait": "The cluster waits for missing nodes until `initdead` expires.",

@@ -27,7 +27,6 @@ def test_alerts_users_console_key_and_arbiter_survive_reboots() -> None:
 
         site.do(block("remote-administration.md", "enable the listener"), stdin="a-long-password\n")
         site.do(block("remote-administration.md", "This command creates the file"))
-        site.do(block("remote-administration.md", "copy the users and keys"))
         site.everywhere("useradd alice", NODES)
         site.everywhere(block("security.md", "Add the user to"), NODES)
         site.do(block("security.md", "define a role"))

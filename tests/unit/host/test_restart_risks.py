@@ -60,7 +60,7 @@ def test_a_corosync_that_keeps_running_keeps_its_vote():
         (member("n1", file="keepalive 100ms\ndeadtime 1").taken, "n2 would not admit n1"),
         (replace(member("n1").taken, ok=False, problems=("typo",)), "would fail to restart: typo"),
         (replace(member("n1").taken, restart_risks=("no link",)), "no link"),
-        (member("n1", file="deadtime 30\nstreamport 694").taken, ""),
+        (member("n1", file="initdead 300\nstreamport 694").taken, ""),
     ],
 )
 def test_edited_files(edited, expected):

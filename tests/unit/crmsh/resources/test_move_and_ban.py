@@ -115,7 +115,7 @@ def test_cleanup_waits_for_pending_operations_up_to_their_timeout(tmp_path: Path
     class Cleaning(Cluster):
         limits: ClassVar[list[int]] = []
 
-        def cleanup(self, resource: str, node: str, *, refresh: bool, limit_ms: int) -> Done:
+        def cleanup(self, resource: str, node: str, *, refresh: bool, limit_ms: int, abandon: bool) -> Done:
             self.limits.append(limit_ms)
             return Done(1, "forgotten")
 

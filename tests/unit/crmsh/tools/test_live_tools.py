@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from pathlib import Path
 
 import pytest
@@ -108,6 +109,8 @@ def test_a_call_does_the_same_on_a_cluster_as_on_a_file(
     arguments = [word.replace("|", " ") for word in words]
     monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))
     cluster = Cluster(tmp_path)
+    if "-E" in arguments:  # An erase first stops the active resources, which this controller cannot do.
+        cluster.document = Document.from_bytes(re.sub(r"(?s)<lrm\b.*?</lrm>", "", TWO_NODES).encode())
     live_code = cluster.run(tool, arguments)
     live = capsys.readouterr()
     file = tmp_path / "cib.xml"
