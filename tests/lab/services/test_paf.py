@@ -165,7 +165,7 @@ def test_the_manual_converts_paf_without_copying_data(site: PafCluster) -> None:
     before = inodes()
     for step in (
         block("postgresql.md", "delete the old resources").replacing({"dbs": "pgs", "db": "pg"}),
-        block("postgresql.md", "Naming any node other than"),
+        block("postgresql.md", "Run the wizard for the last primary"),
     ):
         site.lab["node1"].run(["sh", "-ec", step.text])
     site.wait_health("db is replicated from node1 to node2, node3")
