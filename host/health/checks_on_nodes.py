@@ -85,9 +85,8 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     return LiveResults([*found, *about_failover(failover)], failover, replication)
 
 
-def misdirected_bmcs(backend: Backend) -> list[Finding]:
-    """Ask the nodes for the addresses of their BMCs, and return the devices that would reset the wrong node."""
-    document = backend.parsed()
+def misdirected_bmcs(backend: Backend, document: Document) -> list[Finding]:
+    """Ask the nodes for their BMCs' addresses, and return the devices in `document` that would reset the wrong node."""
     if not any(each.type in IPMI_AGENTS for each in fencing_devices(document)):
         return []
     return FencingReadiness(document, inspect_nodes(backend, []).failover, None).wrong_targets(addresses_of)

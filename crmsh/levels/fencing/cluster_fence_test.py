@@ -52,7 +52,7 @@ def table(found: FencingTest) -> list[str]:
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     plan = plan_reset(session.backend, target, found)
-    wrong = (each.text for each in misdirected_bmcs(session.backend) if each.node == target)
+    wrong = (each.text for each in misdirected_bmcs(session.backend, session.backend.parsed()) if each.node == target)
     plan = replace(plan, objections=(*wrong, *plan.objections))
     steps = [f"  {_step(each)}" for each in plan.fates] or ["  move nothing"]
     session.out("\n".join([f"when {target} is reset, the cluster will", *steps]))

@@ -12,6 +12,7 @@ from crmsh.levels.configuration.commit_dialogue import ShellDialogue
 from crmsh.levels.configuration.configure_commit import commit_generated
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
+from host.health.checks_on_nodes import misdirected_bmcs
 from ipc.access.secret_masking import is_secret
 from manage.actions.fence_agent_detection import SuitableAgent, suggest_agents
 from manage.actions.fence_device_coverage import nodes_without_device, nodes_without_level
@@ -95,6 +96,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     advice = setup_advice(session.copy.document, made, has_arbiter=has_arbiter)
     try:
         load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
+        _reject_swapped_bmcs(session)
         _warn_of_levels(session, nodes)
         _configure(session)
     finally:
@@ -107,6 +109,15 @@ def _print_advice(session: ShellSession, advice: SetupAdvice) -> None:
         session.warning(advice.power_loss)
     for line in advice.slow_failover:
         session.info(line)
+
+
+def _reject_swapped_bmcs(session: ShellSession) -> None:
+    """Raise CommandError if a device has the address of another node's BMC. Its power status cannot show that."""
+    if not session.backend.live or session.force:
+        return
+    if found := misdirected_bmcs(session.backend, session.copy.document):
+        text = "nothing was configured: a device has the address of another node's BMC"
+        raise CommandError(text, tuple(each.text for each in found))
 
 
 def _warn_of_levels(session: ShellSession, nodes: list[str]) -> None:

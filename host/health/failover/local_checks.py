@@ -93,8 +93,8 @@ def check_local_node(cluster: Cluster, node: Node, deadline: float, scope: Scope
                 yield part
                 part, sent_at = NodeFacts(), time.monotonic()
     yield part
-    if scope is _EVERYTHING and any(each.type in IPMI_AGENTS for each in wanted) and time.monotonic() < deadline:
-        yield NodeFacts(bmc_address=_bmc_address())
+    if scope is _EVERYTHING and time.monotonic() < deadline and (address := _bmc_address()):
+        yield NodeFacts(bmc_address=address)
 
 
 def _bmc_address() -> str:

@@ -6,7 +6,7 @@ import pytest
 
 from console.what_if.injected_events import LOST, Supposition
 from console.what_if.scenario_simulation import simulate_scenario
-from crmsh.levels.fencing import cluster_fence_test
+from crmsh.levels.fencing import cluster_fence_test, fencing_wizard
 from host.health import assessment, checks_on_nodes
 from host.health.failover.node_facts import NodeFacts
 from host.health.node_inspection import Inspection
@@ -59,6 +59,19 @@ def test_a_reset_fails_if_it_is_unsafe_or_loses_a_service(monkeypatch, tmp_path,
     with pytest.raises(ProcedureError, match=error):
         fencing_reset.reset_node(nodes.context(), "n2", test)
     assert len(fenced) == resets
+
+
+def test_fence_setup_rejects_swapped_bmc_addresses(monkeypatch, tmp_path):
+    nodes = FakeNodes(monkeypatch, tmp_path)
+    facts = {"n1": NodeFacts(bmc_address="192.0.2.2")}
+    answers = [DeviceAnswer(f"fence-n{n}", f"n{n}", True, "on", 1) for n in (1, 2)]
+    monkeypatch.setattr(checks_on_nodes, "inspect_nodes", lambda *_: Inspection([], facts, set(), {}))
+    monkeypatch.setattr(fencing_wizard, "check_devices_locally", lambda *_: answers)
+    monkeypatch.setattr(fencing_wizard, "quorum_evidence", lambda _: Evidence())
+    addresses = " ".join(f"n{n}:ip=192.0.2.{n}" for n in (1, 2))
+    result = nodes.crm(f"cluster fence-setup fence_ipmilan username=admin password=x {addresses}", agree=True)
+    assert result.failed
+    assert "fence-n2 would reset n1 instead of n2" in result.err
 
 
 def test_a_reset_is_refused_if_the_device_addresses_the_bmc_of_another_node(monkeypatch, tmp_path):
