@@ -44,6 +44,7 @@ certbot certonly -n --standalone -d shop.example.com --server https://127.0.0.1:
     --agree-tos --register-unsafely-without-email
 """
 """Gets a certificate from Pebble, an ACME server for tests that runs on the node."""
+GALERA_KEY = "/etc/mysql/galera.pem"
 ORDERS = """
 create database shop; create table shop.orders (id int primary key); insert into shop.orders values (1);
 create user shop identified by 'secret'; grant all on shop.* to shop;
@@ -200,18 +201,23 @@ def test_galera_survives_a_power_cut_and_a_replaced_node() -> None:
         site.says(f'mariadb -Ne "{size}"', "3\n")
         site.wait("all are promoted", lambda: site.ask("crm_resource --locate -r galeras").count("Promoted") == 3)
 
-    prepare = block("applications.md", "neither authenticated nor encrypted")
-    with example_site(3, "mariadb-server", "resource-agents") as site:
+    prepare = block("applications.md", "configure the replication with TLS")
+    with example_site(3, "mariadb-server", "stunnel4", "resource-agents") as site:
         site.everywhere(prepare)
+        site.do(block("applications.md", "create the key with which"))
         assert "WARNING" not in site.configure(block("applications.md", "Define the Galera resources"))
         wait_for_all()
         site.do("mariadb", stdin=ORDERS)
         assert_no_alarm(site)
+        stranger = site.ask("sleep 1 | openssl s_client -tls1_2 -connect node2:4567 2>&1")
+        assert "CN = galera" in stranger
+        assert "alert handshake failure" in stranger
 
         lost = site.wait_running("galera-ip")
         replaced = next(name for name in reversed(site.names) if name != lost)
         replace_machine(site, replaced)
         site.do(prepare, replaced)
+        site.do(f"install -m 600 -o mysql /dev/stdin {GALERA_KEY}", replaced, stdin=site.do(f"cat {GALERA_KEY}", lost))
         site.do(f"pacekeeper {join_line(site.do('crm cluster add', lost))} -y", replaced)
         wait_for_all()
         assert_no_alarm(site)
