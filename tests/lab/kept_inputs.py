@@ -8,6 +8,7 @@ from __future__ import annotations
 import bz2
 import hashlib
 import os
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Protocol
@@ -120,13 +121,18 @@ def _without_clock_ties(document: bytes) -> bytes:
     return etree.tostring(root)
 
 
+def _comparable(document: bytes) -> bytes:
+    """Remove what Pacemaker ignores. Without the agents' advice, both schedulers use the same default timeouts."""
+    return _without_clock_ties(_without_migration_markers(re.sub(rb' advice="[^"]*"', b"", document)))
+
+
 def compare(inputs: KeptInputs, scratch: Path, most: int | None) -> tuple[int, list[str]]:
     """Run both schedulers on up to `most` inputs (all if None). Return the number compared and the differences."""
     compared = 0
     found: list[str] = []
     for test, document in inputs.documents()[:most]:
         try:
-            parts, peer, ours = disagreement(_without_clock_ties(_without_migration_markers(document)), scratch)
+            parts, peer, ours = disagreement(_comparable(document), scratch)
         except Refused as error:
             found.append(f"{test}: refused: {error}")
             continue

@@ -27,7 +27,7 @@ def about_user_access(document: Document) -> Iterator[Finding]:
                 RISK,
                 "upgrade.user-access",
                 f"with the installed version, {describe_access(document, subject)}",
-                remedy=advise("To keep full access, assign that role", "crm", "cluster", "remote", "role", name, ALL),
+                remedy=advise("To keep full access, assign that role", "crm cluster remote role", name, ALL),
             )
 
 

@@ -58,7 +58,7 @@ def test_stop_and_undo(tmp_path: Path) -> None:
     assert told.startswith("Undo: Stop web? No running resources will be interrupted.")
     assert person.agrees().startswith("Done: Undo: Stop web")
     assert "target-role" not in person.path.read_text()
-    assert "No critical problems" in person.opens("/")
+    assert "No problem was found" in person.opens("/")
 
 
 def test_a_finding_offers_its_remedy_as_a_button(tmp_path: Path) -> None:

@@ -41,7 +41,7 @@ def test_cleanup_removes_a_deleted_resource_from_the_executor() -> None:
     node = cluster.where("old")[0]
     executor = cluster.executor(node)
     assert "old" in executor._registry.active  # noqa: SLF001
-    forgotten(cluster, CleanupResource(5, "old"))
+    forgotten(cluster, CleanupResource(5, "old", abandon=True))
     assert "old" not in executor._registry.active  # noqa: SLF001
     assert [state.resource for state in executor._registry.table(None).resources if state.resource == "old"] == []  # noqa: SLF001
 

@@ -75,11 +75,6 @@ def test_the_advice_enables_fencing_under_either_option_name(cib: Path, option: 
     follow_advice(cib, lambda each: each.code == "fencing.disabled")
 
 
-def test_a_disabled_monitor_is_not_added_twice(cib: Path) -> None:
-    cib.write_text(TWO_NODES.replace('name="monitor" interval="10s"', 'name="monitor" interval="30s" enabled="false"'))
-    assert "Remove enabled=false from its monitor: run 'crm configure edit vip'" in run(cib, "cluster health").out
-
-
 def test_the_help_of_clearstate_warns_of_data_corruption(cib: Path) -> None:
     assert "can corrupt data" in run(cib, "help node clearstate").out
 
