@@ -31,6 +31,7 @@ from bench.pacemaker_cluster import COROSYNC_LOG, TOOLS, Peer, missing, versions
 from bench.reporting import clean_up_on_sigterm, machine, print_line, table
 from cib.requests import Request
 from crmd.client import Client
+from ipc.system import syscalls
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
@@ -56,10 +57,11 @@ NEVER = f"over {LIMIT_MS // 1000}"
 _RUNNING = "//node_state[@join='member']//lrm_rsc_op[@operation='start'][@rc-code='0']"
 _KILL_NODES = """
 import contextlib, select, signal, sys
+from ipc.system import syscalls
 select.select([0], [], [], int(sys.argv[1]))
 for descriptor in sys.argv[2:]:
     with contextlib.suppress(ProcessLookupError):
-        signal.pidfd_send_signal(int(descriptor), signal.SIGKILL)
+        syscalls.pidfd_send_signal(int(descriptor), signal.SIGKILL)
 """
 
 
@@ -112,7 +114,7 @@ def _cut_in_time(lab: Lab, gap_s: float, limit_ms: int = LIMIT_MS) -> Iterator[N
     because the benchmark kills one of them and its process ID may be reused.
     """
     seconds = round(len(lab.nodes) * max(gap_s, START_S) + limit_ms / 1000)
-    descriptors = [os.pidfd_open(node.pid) for node in lab.nodes.values()]
+    descriptors = [syscalls.pidfd_open(node.pid) for node in lab.nodes.values()]
     command = [sys.executable, "-c", _KILL_NODES, str(seconds), *map(str, descriptors)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=descriptors) as it:
         for descriptor in descriptors:

@@ -31,6 +31,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.files.start_problem import clear_start_problem, record_start_failure, start_problem
 from ipc.module_command import module_command
+from ipc.system import syscalls
 from ipc.system.node_name import local_node_name
 from ipc.system.programs import systemctl
 from ipc.system.waiting import FOREVER, wait_for
@@ -146,19 +147,8 @@ def _names_another_node(options: argparse.Namespace, running: Status | None) -> 
     return True
 
 
-class _Parser(argparse.ArgumentParser):
-    """An argument parser that ignores a closed output pipe.
-
-    In early Python 3.11 releases, the standard parser raises an exception in that case.
-    """
-
-    def _print_message(self, message: str, file: object = None) -> None:
-        is_asked_for = file is sys.stdout
-        _write(sys.stdout if is_asked_for else sys.stderr, message)
-
-
 def _parser() -> argparse.ArgumentParser:
-    parser = _Parser(
+    parser = argparse.ArgumentParser(
         prog="heartbeat",
         usage="heartbeat ACTION [OPTION...]",
         description="Start, stop or query the cluster software on this node.\n\nactions:\n" + _help_table(ACTION_HELP),
@@ -303,9 +293,6 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _start_stopped_node(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    if not hasattr(os, "pidfd_open"):
-        _print_error(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
-        return FAILED
     result = _check(options, directories, for_start=True)
     if result != OK:
         _print_error("heartbeat: nothing was started")
@@ -582,7 +569,7 @@ def _extend_stop_timeout(directories: NodeDirectories, granted_s: float) -> bool
 
 def _wait_for_exit(pid: int) -> bool:
     try:
-        pidfd = os.pidfd_open(pid)
+        pidfd = syscalls.pidfd_open(pid)
     except OSError:
         return True
     with closing_descriptor(pidfd):

@@ -16,6 +16,7 @@ import msgspec
 
 from ipc.access.peer_credentials import Credentials
 from ipc.log.rotation import sighup_blocked
+from ipc.system import syscalls
 from lrmd.agent_environment import EXIT_REASON_PREFIX
 from lrmd.classes.agent_class import Launch
 from lrmd.containers.read_only_python import read_only_python
@@ -365,7 +366,7 @@ def _memory_file(name: str, content: bytes) -> int:
 
     This keeps fence agent options, which contain passwords, off the disk.
     """
-    fd = os.memfd_create(name)
+    fd = syscalls.memfd_create(name)
     try:
         view = memoryview(content)
         while view:

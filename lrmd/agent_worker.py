@@ -33,6 +33,7 @@ from typing import NoReturn
 import msgspec
 
 from ipc.log.rotation import follow_rotation
+from ipc.system import syscalls
 from ipc.system.process_priority import reset_priority
 from lrmd import agent_spawn, python_agent_process
 from lrmd.worker_protocol import (
@@ -375,7 +376,7 @@ class AgentWorker:
     # Process exits
 
     def _watch(self, child: _Child) -> None:
-        pidfd = os.pidfd_open(child.pid)
+        pidfd = syscalls.pidfd_open(child.pid)
         self._children[pidfd] = child
         self._poller.register(pidfd, select.POLLIN)
 
@@ -384,7 +385,7 @@ class AgentWorker:
 
         If it was running an agent call, send its exit status to the executor.
         """
-        if os.waitid(os.P_PIDFD, pidfd, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
+        if os.waitid(syscalls.P_PIDFD, pidfd, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
             return
         child = self._children[pidfd]
         self._retire(child)

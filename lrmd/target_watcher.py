@@ -14,6 +14,7 @@ from pyroute2.netlink.rtnl import RTM_DELADDR, RTM_DELLINK
 
 from ipc.immediate_monitor import ADDRESS, INTERFACE, PROCESS
 from ipc.log.record import Note
+from ipc.system import syscalls
 from ipc.system.netlink import local_address, receive, subscribe_to_interfaces
 from lrmd.events import TargetLost
 from lrmd.saved_state_files import process_start_time
@@ -69,7 +70,7 @@ class TargetWatcher:
             raise OSError("the executor's limit on open files (LimitNOFILE) is too low")
         loop, event = asyncio.get_running_loop(), TargetLost(resource, f"process {pid} has exited")
         with contextlib.suppress(ProcessLookupError):
-            pidfd = os.pidfd_open(pid)
+            pidfd = syscalls.pidfd_open(pid)
             if process_start_time(pid) == started:  # Checked after opening, because the pid may have been reused.
                 self._pidfds.setdefault(resource, []).append(pidfd)
                 loop.add_reader(pidfd, self._exited, pidfd, event)

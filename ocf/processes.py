@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+from ipc.system import syscalls
 from ipc.text.integer_parsing import is_number
 from ocf.lib import process_table
 from ocf.state_file import head_of
@@ -130,7 +131,7 @@ def end(processes: Sequence[Process], steps: Sequence[tuple[signal.Signals, floa
         for number, limit_s in steps:
             for handle in handles:
                 with contextlib.suppress(ProcessLookupError):
-                    signal.pidfd_send_signal(handle, number)
+                    syscalls.pidfd_send_signal(handle, number)
             _wait(handles, limit_s)
             if not handles:
                 break

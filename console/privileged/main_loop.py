@@ -37,6 +37,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.log.record import Note, render
 from ipc.module_command import module_command
+from ipc.system import syscalls
 from ipc.transport.unix_sockets import Listener
 from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
 
@@ -72,7 +73,7 @@ class PrivilegedProcess:
         """The last logged error about the certificate for other nodes."""
         self._pem, self._pem_for_nodes = self._certificates()
         self._people.make_key()
-        self._memory = os.memfd_create("orders")
+        self._memory = syscalls.memfd_create("orders")
         self._local = listen(directories.console_socket)
 
     def _certificates(self) -> tuple[bytes, bytes]:
@@ -199,7 +200,7 @@ class PrivilegedProcess:
 @contextmanager
 def _in_memory(pem: bytes) -> Iterator[int]:
     """Yield the descriptor of an anonymous in-memory file that contains `pem`."""
-    with closing_descriptor(os.memfd_create("certificate")) as descriptor:
+    with closing_descriptor(syscalls.memfd_create("certificate")) as descriptor:
         os.write(descriptor, pem)
         os.fchmod(descriptor, 0o444)
         yield descriptor

@@ -20,6 +20,7 @@ from console.privileged.cluster_list_file import FILE as CLUSTERS
 from console.privileged.cluster_list_file import other_clusters
 from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
+from ipc.system import syscalls
 from ipc.system.programs import ProgramError, run_program
 from manage.history.log_locations import INPUTS, log_of
 
@@ -136,7 +137,7 @@ def _open(directory: Path, name: str) -> int | None:
 
 def in_memory(content: bytes) -> int:
     """Return a read-only descriptor for an anonymous file that holds `content`."""
-    with closing_descriptor(os.memfd_create("list")) as written:
+    with closing_descriptor(syscalls.memfd_create("list")) as written:
         with open(written, "wb", closefd=False) as file:
             file.write(content)
         return os.open(f"/proc/self/fd/{written}", os.O_RDONLY | os.O_CLOEXEC)

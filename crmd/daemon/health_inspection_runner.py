@@ -10,6 +10,7 @@ from contextlib import suppress
 from crmd.remote_messages import INSPECTION_BYTES_MAX, INSPECTION_S, Inspected
 from ipc import entry_points, exit_codes
 from ipc.module_command import child_command
+from ipc.system import syscalls
 
 PROGRAMS = {
     "surroundings": entry_points.NODE_INSPECTION,
@@ -56,9 +57,9 @@ async def _run(module: str, question: bytes) -> Inspected:
     Its input and output use in-memory files, so that the inspection works even when the disk is full.
     """
     with (
-        os.fdopen(os.memfd_create("question"), "w+b") as given,
-        os.fdopen(os.memfd_create("output"), "w+b") as out,
-        os.fdopen(os.memfd_create("errors"), "w+b") as err,
+        os.fdopen(syscalls.memfd_create("question"), "w+b") as given,
+        os.fdopen(syscalls.memfd_create("output"), "w+b") as out,
+        os.fdopen(syscalls.memfd_create("errors"), "w+b") as err,
     ):
         given.write(question)
         given.seek(0)

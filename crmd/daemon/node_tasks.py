@@ -31,6 +31,7 @@ from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
+from ipc.system import syscalls
 from ipc.transport.safe_decoding import from_json
 from lrmd.agent_environment import base_environment
 
@@ -171,7 +172,7 @@ class NodeTasks:
         self._running += 1
         out = _output_file()
         try:
-            with os.fdopen(os.memfd_create("given"), "w+b") as taken, _output_file() as err:
+            with os.fdopen(syscalls.memfd_create("given"), "w+b") as taken, _output_file() as err:
                 taken.write(given)
                 taken.seek(0)
                 process = await asyncio.create_subprocess_exec(
@@ -192,7 +193,7 @@ class NodeTasks:
 
 def _output_file() -> IO[bytes]:
     """Return a file in memory. With a file in /tmp, a stalled disk would block the controller."""
-    return os.fdopen(os.memfd_create("output"), "w+b")
+    return os.fdopen(syscalls.memfd_create("output"), "w+b")
 
 
 async def _wait_within_limits(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from crmsh.warm.worker import release_streams
+from ipc.system import syscalls
 
 CallHandler = Callable[[socket.socket, Callable[[], object]], None]
 """Handles a connection. If it accepts the call, it invokes the callback and never returns."""
@@ -39,7 +40,7 @@ def run_pool(listener: socket.socket, carry_out: CallHandler, ready: int, end: i
                 os.close(lifeline)  # only the parent keeps this open, so workers see EOF when it exits
                 _wait(listener, carry_out, end_of_all, taker)
             waiting.add(pid)
-            pidfd = os.pidfd_open(pid)
+            pidfd = syscalls.pidfd_open(pid)
             processes[pidfd] = pid
             poller.register(pidfd, select.POLLIN)
         events = poller.poll(unused_s * 1000)
@@ -69,7 +70,7 @@ def _wait(listener: socket.socket, carry_out: CallHandler, end: int, taker: int)
         own = _PID.pack(os.getpid())
         poller = select.epoll()
         poller.register(end, select.EPOLLIN)
-        poller.register(listener.fileno(), select.EPOLLIN | select.EPOLLEXCLUSIVE)  # one caller wakes one process
+        poller.register(listener.fileno(), select.EPOLLIN | syscalls.EPOLLEXCLUSIVE)  # one caller wakes one process
         while end not in dict(poller.poll()):
             try:
                 connection, _ = listener.accept()

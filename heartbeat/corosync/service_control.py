@@ -18,6 +18,7 @@ from heartbeat.corosync.config_files import CONF, read_conf, validation_errors
 from heartbeat.corosync.library_bindings import Cfg, Cmap, CorosyncError, NotRunning, call_with_timeout, load_all
 from heartbeat.corosync.network_wait import missing_prerequisite
 from heartbeat.corosync.runtime_config import RingUnusable, check_file, query_ring
+from ipc.system import syscalls
 from ipc.system.programs import systemctl
 
 UNIT = "corosync.service"
@@ -150,7 +151,7 @@ def stop() -> None:
 
     process = None
     with contextlib.suppress(OSError, ValueError):
-        process = os.pidfd_open(int(PID_FILE.read_text(encoding="ascii")))
+        process = syscalls.pidfd_open(int(PID_FILE.read_text(encoding="ascii")))
     try:
         call_with_timeout(ask)
         if process is not None and not select.select([process], [], [], STOP_S_MAX)[0]:

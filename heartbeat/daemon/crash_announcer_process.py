@@ -30,6 +30,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, sighup_blocked
 from ipc.module_command import module_command
+from ipc.system import syscalls
 from ipc.time_units import Milliseconds
 
 AGAIN_MS = 10_000
@@ -186,7 +187,7 @@ def _send_plan(connection: socket.socket, plan: CrashAnnouncementPlan) -> None:
 
     They are passed as an in-memory file (memfd), so that they arrive in one piece whatever their size.
     """
-    descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
+    descriptor = syscalls.memfd_create("testament")
     with open(descriptor, "wb") as file:
         file.write(msgspec.msgpack.encode(plan))
         file.flush()

@@ -18,6 +18,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.log.rotation import OUTPUT_VARIABLE, child_output, sighup_blocked
 from ipc.supervision import ProcessName
+from ipc.system import syscalls
 
 LOCK_POLL_S = 0.1
 CRASH_ANNOUNCER_LOCK = "last-words.lock"
@@ -174,7 +175,7 @@ class Children:
             os.close(output)
 
     def _watch(self, process: ProcessName, pid: int, popen: subprocess.Popen[bytes] | None) -> None:
-        watched = _Watched(process, pid, os.pidfd_open(pid), popen)
+        watched = _Watched(process, pid, syscalls.pidfd_open(pid), popen)
         self._watched[pid] = watched
         self._none_left.clear()
         asyncio.get_running_loop().add_reader(watched.pidfd, self._exited, watched)
@@ -216,4 +217,4 @@ def _status(popen: subprocess.Popen[bytes] | None) -> str:
 
 def _signal(watched: _Watched, number: signal.Signals) -> None:
     with contextlib.suppress(ProcessLookupError):
-        signal.pidfd_send_signal(watched.pidfd, number)
+        syscalls.pidfd_send_signal(watched.pidfd, number)

@@ -16,6 +16,7 @@ from typing import Literal
 
 from host.health.filesystem_checks import FREE_SPACE, shortage_of
 from ipc.files.descriptors import closing_descriptor
+from ipc.system import syscalls
 from manage.common.suggested_fix import advise
 from manage.status.health_finding import RISK, WRONG, Finding
 
@@ -85,7 +86,7 @@ def _start_probe(directory: Path) -> int:
 
 
 def _await_probe(pid: int, deadline: float) -> int:
-    with closing_descriptor(os.pidfd_open(pid)) as process:
+    with closing_descriptor(syscalls.pidfd_open(pid)) as process:
         if select.select([process], [], [], max(0, deadline - time.monotonic()))[0]:
             return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
         os.kill(pid, signal.SIGKILL)

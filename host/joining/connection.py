@@ -19,6 +19,7 @@ from heartbeat.ip_addresses import canonical_address, on_device
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
 from ipc.files.descriptors import closing_descriptor
+from ipc.system import syscalls
 from ipc.transport.blocking_client import FramedSocket, Unreachable
 from ipc.transport.safe_decoding import msgpack_decoder
 from manage.certificates import issue, make_ca
@@ -110,7 +111,7 @@ class InviterConnection:
 def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
     """Create the TLS context and certificate fingerprint for an invitation. The key is never written to disk."""
     pem = issue(*make_ca("Pacekeeper invitation"), name, server=True)
-    with closing_descriptor(os.memfd_create("certificate")) as held:
+    with closing_descriptor(syscalls.memfd_create("certificate")) as held:
         os.write(held, pem)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_3

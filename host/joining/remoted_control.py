@@ -21,6 +21,7 @@ from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.module_command import module_command
+from ipc.system import syscalls
 from ipc.system.programs import systemctl
 from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
@@ -114,8 +115,8 @@ def stop(directories: NodeDirectories) -> None:
     if not (number := process(directories)):
         return
     try:
-        with closing_descriptor(os.pidfd_open(number)) as handle:
-            signal.pidfd_send_signal(handle, signal.SIGTERM)
+        with closing_descriptor(syscalls.pidfd_open(number)) as handle:
+            syscalls.pidfd_send_signal(handle, signal.SIGTERM)
             has_ended = select.select([handle], [], [], STOP_S_MAX)[0]
     except ProcessLookupError:
         return

@@ -27,7 +27,7 @@ from types import TracebackType
 import msgspec
 
 from heartbeat.messages import Engine
-from ipc.system import waiting
+from ipc.system import syscalls, waiting
 from ipc.system.programs import ProgramError, run_program
 from lab import console
 from lab.namespaces import corosync
@@ -330,7 +330,7 @@ class Lab:
         """
         hold = self.journal.with_name("hold-starts")
         hold.touch()
-        process = os.pidfd_open(self.nodes[name].pid)
+        process = syscalls.pidfd_open(self.nodes[name].pid)
 
         def wait() -> None:
             select.select([process], [], [])

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from ipc.files.descriptors import closing_descriptor
+from ipc.system import syscalls
 from ipc.system.programs import run_program
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
@@ -100,7 +101,7 @@ def send_signal(node: Node, program: str, number: signal.Signals) -> None:
             suppress(FileNotFoundError, ProcessLookupError),
             closing_descriptor(os.open(process, os.O_DIRECTORY)) as descriptor,
         ):
-            signal.pidfd_send_signal(descriptor, number)
+            syscalls.pidfd_send_signal(descriptor, number)
 
 
 def is_rewinding(node: Node) -> bool:

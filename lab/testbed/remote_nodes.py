@@ -10,7 +10,6 @@ Remote nodes are listed in `lab.nodes` so that they can be fenced. Pass the memb
 
 from __future__ import annotations
 
-import os
 import select
 import shlex
 import signal
@@ -19,6 +18,7 @@ from pathlib import Path
 
 from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, DIRECTORY
 from ipc.files.descriptors import closing_descriptor
+from ipc.system import syscalls
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S, LabError, Node
 from manage.actions.remote_node_certificates import issue_for, provide_authority
@@ -66,8 +66,8 @@ class Machine:
 
     def stop(self, timeout: float = HANGS_S) -> None:
         """Stop the daemon cleanly and wait until it exits. Raises LabError."""
-        with closing_descriptor(os.pidfd_open(self.node.daemon_pids(DAEMON)[0])) as process:
-            signal.pidfd_send_signal(process, signal.SIGTERM)
+        with closing_descriptor(syscalls.pidfd_open(self.node.daemon_pids(DAEMON)[0])) as process:
+            syscalls.pidfd_send_signal(process, signal.SIGTERM)
             if not select.select([process], [], [], timeout)[0]:
                 raise LabError(f"{DAEMON} on {self.node.name} did not exit:\n{self.log()[-4000:]}")
 

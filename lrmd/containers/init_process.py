@@ -6,6 +6,7 @@ import select
 from collections.abc import Mapping
 from pathlib import Path
 
+from ipc.system import syscalls
 from ipc.system.programs import ProgramError, run_program
 from lrmd.saved_state_files import process_start_time
 
@@ -22,7 +23,7 @@ class ContainerInit:
     def __init__(self, pid: int) -> None:
         """Open a handle on the container init process with this pid. Raise `OSError` if the process does not exist."""
         self.pid = pid
-        self.ends = os.pidfd_open(pid)
+        self.ends = syscalls.pidfd_open(pid)
         """A pidfd that becomes readable when the process exits."""
         self.files = self._memory = -1
         try:

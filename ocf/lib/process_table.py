@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 import psutil
 
+from ipc.system import syscalls
 from ocf.lib import call_timeouts
 from ocf.lib.mounts import mounted_at, parse_mountinfo
 
@@ -172,7 +173,7 @@ def open_pidfd(pid: int, started: int | None = None) -> int | None:
     With `started`, also return None unless the process is running and has this start time.
     """
     try:
-        descriptor = os.pidfd_open(pid)
+        descriptor = syscalls.pidfd_open(pid)
     except OSError as error:
         if error.errno in _NO_PROCESS:
             return None

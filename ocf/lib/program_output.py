@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any
 
 from ipc.files.descriptors import closing_descriptor
+from ipc.system import syscalls
 from ipc.system.programs import ProgramResult
 
 _ACTION_S_MAX = 7 * 24 * 3600.0
@@ -60,7 +61,7 @@ def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: f
             process.stdin.close()
     outputs = {each.fileno(): bytearray() for each in (process.stdout, process.stderr) if each is not None}
     deadline = time.monotonic() + limit_s
-    with closing_descriptor(os.pidfd_open(process.pid)) as end:
+    with closing_descriptor(syscalls.pidfd_open(process.pid)) as end:
         poller = select.poll()
         for number in (end, *outputs):
             poller.register(number, select.POLLIN)

@@ -24,6 +24,7 @@ import msgspec
 
 from crmsh.warm import alone
 from host.commands import COMMANDS, HOST_COMMANDS
+from ipc.system import syscalls
 from lab.namespaces import mounts
 from manage.language.parse import parse_line
 
@@ -111,7 +112,7 @@ def _run(batch, line):
         if not (pid := os.fork()):
             _become_command(batch, line, f"{directory}/node1", output.fileno())
         _check(_LIBC.setns(own, _NEW_PID))
-        process = os.pidfd_open(pid)
+        process = syscalls.pidfd_open(pid)
         if not select.select([process], [], [], LIMIT_S)[0]:
             os.kill(pid, signal.SIGKILL)
         code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
 
@@ -17,6 +16,7 @@ from crmsh.levels.framework.json_documents import Text, Value
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import source
 from crmsh.tools import crm_simulate
+from ipc.system import syscalls
 from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.crm_syntax_errors import did_you_mean
@@ -244,7 +244,7 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
         _report_simulation(session, arguments, executes=how == "--simulate")
         return
     # Use an in-memory file, so that nothing is left behind if the shell is killed.
-    with open(os.memfd_create("cib.xml"), "wb") as file:
+    with open(syscalls.memfd_create("cib.xml"), "wb") as file:
         file.write(_copy(session).document)
         file.flush()
         with redirect_stdout(session.out_stream), redirect_stderr(session.err_stream):

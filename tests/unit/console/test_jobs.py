@@ -6,6 +6,7 @@ import os
 
 import pytest
 
+from ipc.system import syscalls
 from ipc.tool_error import Failure
 from manage.configuration.recorded_changes import RecordedChange
 from manage.frontend.actions.definitions import Order
@@ -17,7 +18,7 @@ def job(name: str) -> Job:
 
 
 def test_jobs_and_undo_data_survive_a_restart() -> None:
-    memory = os.memfd_create("jobs")
+    memory = syscalls.memfd_create("jobs")
     jobs, done, working = Jobs(memory), job("a"), job("b")
     jobs.add(done)
     jobs.keep(done, RecordedChange(b"before", b"after"))

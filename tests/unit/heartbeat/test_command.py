@@ -163,13 +163,6 @@ def test_missing_prerequisites_fail_the_check_but_not_the_start(here: Installati
         _kill_all(here.base)
 
 
-def test_python_without_pidfd_support_is_reported(monkeypatch, capsys) -> None:
-    monkeypatch.delattr(os, "pidfd_open")
-    monkeypatch.setattr(command, "_query_status", lambda _directories: None)
-    assert command.main(["start"]) == 1
-    assert "was built without os.pidfd_open" in capsys.readouterr().err
-
-
 def test_a_secret_that_others_can_read_prevents_a_start(here: Installation) -> None:
     (here.base / "config/authkeys").chmod(0o644)
     done = here.run("start")

@@ -27,6 +27,7 @@ from heartbeat.supervision.events import ChildAttached, ProcessStarted
 from heartbeat.views.draining_peers import DrainingPeers
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
+from ipc.system import syscalls
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from tests.unit.heartbeat.cluster import SETTINGS
@@ -185,7 +186,7 @@ def test_announcement_stays_valid_for_two_intervals() -> None:
 
 
 def leave(connection: socket.socket, will: crash_announcement_plan.CrashAnnouncementPlan) -> None:
-    descriptor = os.memfd_create("testament")
+    descriptor = syscalls.memfd_create("testament")
     os.write(descriptor, msgspec.msgpack.encode(will))
     socket.send_fds(connection, [b"testament"], [descriptor])
     os.close(descriptor)

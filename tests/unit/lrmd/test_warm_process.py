@@ -8,6 +8,7 @@ from contextlib import contextmanager
 
 import msgspec
 
+from ipc.system import syscalls
 from lrmd.worker_protocol import GO, AgentCommand
 from tests.unit.lrmd.test_agent_processes import MODULE
 
@@ -27,7 +28,7 @@ def warm_process(calls):
 
 def call(channel, action):
     """Return the exit code as one byte if the process offers to take another call, and nothing otherwise."""
-    request, null = os.memfd_create("request"), os.open(os.devnull, os.O_RDWR)
+    request, null = syscalls.memfd_create("request"), os.open(os.devnull, os.O_RDWR)
     gate, release = os.pipe()
     os.write(request, msgspec.msgpack.encode(AgentCommand(MODULE, ("agent", action), {}, None)))
     os.write(release, GO)
