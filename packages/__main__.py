@@ -7,11 +7,14 @@ usage: python -I packages DIRECTORY [--rpm]
 
 import argparse
 import os
+import stat
+import sys
 import tempfile
 from pathlib import Path
 
 import debian.build
 import rpm.build
+from contents import INTERPRETER
 
 
 def main() -> None:
@@ -21,6 +24,11 @@ def main() -> None:
         "--rpm", action="store_true", help="build an RPM for Fedora, RHEL and SUSE instead of a Debian package"
     )
     options = parser.parse_args()
+    if private := [each for each in INTERPRETER.parents if not each.stat().st_mode & stat.S_IXOTH]:
+        sys.exit(
+            f"run: the cluster's unprivileged accounts cannot run {INTERPRETER}, because {private[-1]} is private. "
+            f"Remove {sys.prefix}, and set PYTHON to an interpreter that all users can read"
+        )
     os.umask(0o022)
     build = rpm.build.build if options.rpm else debian.build.build
     options.target.mkdir(exist_ok=True)

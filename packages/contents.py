@@ -31,6 +31,10 @@ DOCUMENTS = Path("/usr/share/doc") / NAME
 ANSIBLE_ROLE = Path("/usr/share/ansible/roles") / NAME
 SOURCES = Path(__file__).parent
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
+INTERPRETER = Path(sys.executable).resolve()
+"""The package uses the interpreter at this path, which must be the same on the nodes."""
+IS_PYTHON_PACKAGED = INTERPRETER.is_relative_to("/usr/bin")
+"""Whether the package manager provides the interpreter. Otherwise, `require_python` in steps.sh checks for it."""
 _PROGRAMS = HOME / "current/bin"
 _ELF = b"\x7fELF"
 
@@ -73,6 +77,7 @@ class Contents:
     def filled(self, template: Path, values: Mapping[str, str]) -> str:
         """Return a template with each `@NAME@` replaced by a common value or by an entry of `values`."""
         known = {"VERSION": self.version, "FOLDER": self.folder, "PYTHON": PYTHON, "GLIBC": self.glibc, **values}
+        known["INTERPRETER"] = str(INTERPRETER)
         return re.sub("@([A-Z]+)@", lambda match: known[match[1]], template.read_text(encoding="utf-8"))
 
     def steps(self) -> str:
@@ -182,8 +187,8 @@ def _glibc_needed(files: Path) -> str:
 
 def _add_interpreter(files: Path, place: Path) -> None:
     """Turn `files` into a virtual environment, and point the `pacekeeper` script at its interpreter."""
-    (files / "bin/python3").symlink_to(f"/usr/bin/{PYTHON}")
-    settings_of_python = "home = /usr/bin\ninclude-system-site-packages = false\n"
+    (files / "bin/python3").symlink_to(INTERPRETER)
+    settings_of_python = f"home = {INTERPRETER.parent}\ninclude-system-site-packages = false\n"
     (files / "pyvenv.cfg").write_text(f"{settings_of_python}version = {sys.version.split()[0]}\n", encoding="utf-8")
     script = files / "bin" / NAME
     _, _, rest = script.read_text(encoding="utf-8").partition("\n")

@@ -20,6 +20,16 @@ require_supported_release() {
     esac
 }
 
+# The package manager installs an interpreter in /usr/bin as a dependency, possibly after this check.
+require_python() {
+    python='@INTERPRETER@'
+    if [ "${python%/*}" != /usr/bin ] && [ ! -x "$python" ]; then
+        echo "Pacekeeper $version was built for $python, which this machine does not have. Nothing was changed." >&2
+        echo "Install Python at that path, or build the package with PYTHON set to this machine's interpreter." >&2
+        return 1
+    fi
+}
+
 # Nothing is started or enabled.
 use_version() {
     previous=$(readlink "$home/current") || true

@@ -27,6 +27,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # compatibility tests build the released commits
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Restore the rotation of long tests
         uses: actions/cache@v4
         with:

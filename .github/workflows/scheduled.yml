@@ -39,6 +39,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # compatibility tests build the released commits
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Restore the progress of the previous attempt
         uses: actions/cache/restore@v4
         with:

@@ -9,7 +9,6 @@ import fcntl
 import os
 import random
 import signal
-import sys
 import traceback
 import uuid
 from collections.abc import AsyncIterator, Coroutine
@@ -605,7 +604,6 @@ def _take_lock(directories: NodeDirectories) -> FileIO:
 
 
 async def _connect_and_serve(directories: NodeDirectories, log: NoteLog) -> int:
-    _watch_children_by_pidfd()
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(THREADS_MAX))
     opening = asyncio.create_task(asyncio.to_thread(_open_store, directories))
     try:
@@ -661,14 +659,6 @@ def _open_store(directories: NodeDirectories) -> Store:
         directories.cib_loaded.touch(0o600)
     validate(store.document)  # Load the schema now, so that it does not delay the first change.
     return store
-
-
-def _watch_children_by_pidfd() -> None:
-    """Make asyncio wait for children with pidfds instead of one thread each, as Python 3.12 does by default."""
-    if sys.version_info < (3, 12):
-        watcher = asyncio.PidfdChildWatcher()
-        watcher.attach_loop(asyncio.get_running_loop())
-        asyncio.get_event_loop_policy().set_child_watcher(watcher)
 
 
 def _make_core(place: ControllerContext, welcome: Welcome, last_transition: int) -> Controller:

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import os
 import socket
-import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Self
@@ -97,10 +96,10 @@ StreamHandler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable
 
 
 class Listener:
-    """A Unix socket server that closes in the same way in every Python version.
+    """A Unix socket server that neither waits for its clients nor removes its socket file when it closes.
 
-    Since 3.12, closing an asyncio server waits for its clients, so any tool could delay a daemon's exit. Since 3.13 it
-    also removes the socket file, which a process that dropped privileges may be unable to do.
+    An asyncio server does both. Any tool could then delay a daemon's exit, and a process that dropped privileges may
+    be unable to remove the file.
     """
 
     def __init__(self, server: asyncio.Server, bound: socket.socket) -> None:
@@ -110,10 +109,7 @@ class Listener:
     @classmethod
     async def at(cls, bound: socket.socket, handler: StreamHandler) -> Self:
         """Start listening on a socket that is already bound and has its permissions set."""
-        if sys.version_info >= (3, 13):
-            server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG, cleanup_socket=False)
-        else:
-            server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG)
+        server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG, cleanup_socket=False)
         return cls(server, bound)
 
     def set_backlog(self, count: int) -> None:

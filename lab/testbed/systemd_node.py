@@ -59,6 +59,7 @@ for name in $GENERATORS; do : >"$R/run/systemd/system-generators/systemd-$name-g
 chmod 755 "$R/dev"  # in a sticky directory not even root can redirect into a device that somebody else owns
 cat /proc/sys/kernel/random/uuid >"$R/run/boot_id"; mount --bind "$R/run/boot_id" "$R/proc/sys/kernel/random/boot_id"
 for d in "$PYTHON" "$VENV"; do [ -d "$R$d/bin" ] || { mkdir -p "$R$d"; mount --bind -o ro "$d" "$R$d"; }; done
+for p in "$PYTHON"/bin/python3.[0-9][0-9]; do [ "$PYTHON" = /usr ] || ln -sf "$p" "$R/usr/bin"; done
 for d in "$CHECKOUT" "$LAB"; do [ -d "$R$d" ] || mkdir -p "$R$d"; mount --bind "$d" "$R$d"; done  # they may be in /tmp
 for d in null zero full random urandom tty; do touch "$R/dev/$d"; mount --bind "/dev/$d" "$R/dev/$d"; done
 mkdir "$R/dev/pts" "$R/dev/shm"

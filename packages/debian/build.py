@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import gzip
 import hashlib
-import os
 import re
 import shutil
 import sys
 import time
 from pathlib import Path
 
-from contents import DOCUMENTS, HOME, NAME, PYTHON, Contents, bundled_packages, changes
+from contents import DOCUMENTS, HOME, IS_PYTHON_PACKAGED, NAME, PYTHON, Contents, bundled_packages, changes
 
 from host.install import system_setup
 from ipc.system.linux_distribution import DEBIAN
@@ -24,12 +23,6 @@ def build(scratch: Path, target: Path) -> Path:
     """Build the package in `target` and return its path."""
     if shutil.which("dpkg-deb") is None:
         sys.exit("run: a Debian package requires dpkg-deb. For Fedora, RHEL and SUSE, run './run package --rpm'")
-    if not Path("/usr/bin", PYTHON).exists() and Path(os.environ.get("PYTHON", "")).name != PYTHON:
-        way = (
-            f"remove {sys.prefix} and set PYTHON=/usr/bin/python3, or set PYTHON={PYTHON} if the nodes have "
-            "that version"
-        )
-        sys.exit(f"run: the virtual environment uses {PYTHON}, which this distribution does not provide: {way}")
     contents = Contents(scratch / "root")
     changeable = contents.lay_out(HOME / "packaged", Path("/lib/systemd/system"), DEBIAN)
     for directory, mode in system_setup.DIRECTORIES.items():
@@ -57,6 +50,7 @@ def _add_control(contents: Contents, changeable: list[Path]) -> None:
     sums = [f"{hashlib.md5(path.read_bytes()).hexdigest()}  {path.relative_to(contents.root)}\n" for path in files]
     architecture = run_program(["dpkg", "--print-architecture"]).output
     values = {
+        "DEPENDENCY": f"{PYTHON}, " if IS_PYTHON_PACKAGED else "",
         "ARCHITECTURE": architecture.strip(),
         "SIZE": str(sum(path.stat().st_size for path in files) // 1024),
         "STEPS": contents.steps(),

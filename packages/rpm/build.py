@@ -7,7 +7,19 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from contents import ANSIBLE_ROLE, DOCUMENTS, HOME, NAME, PYTHON, SOURCES, Contents, bundled_packages, changes
+from contents import (
+    ANSIBLE_ROLE,
+    DOCUMENTS,
+    HOME,
+    INTERPRETER,
+    IS_PYTHON_PACKAGED,
+    NAME,
+    PYTHON,
+    SOURCES,
+    Contents,
+    bundled_packages,
+    changes,
+)
 
 from host.commands import COMMANDS
 from host.install import pcs_wrapper
@@ -37,6 +49,7 @@ def build(scratch: Path, target: Path) -> Path:
     contents.write(DOCUMENTS / "CHANGELOG.md", changes())
     values = {
         "RELEASE": f"1.{PYTHON.replace('python', 'py').replace('.', '')}",
+        "DEPENDENCY": f"{INTERPRETER}, " if IS_PYTHON_PACKAGED else "",
         "STEPS": contents.steps().replace("%", "%%"),
         "DIVERSIONS": str(OWN_LIST),
         "SHARED": " ".join(map(str, _shared_with_others())),

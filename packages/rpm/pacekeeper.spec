@@ -21,10 +21,10 @@ License: Apache-2.0 AND BSD-3-Clause AND EPL-1.0 AND MIT AND MIT-0 AND PSF-2.0
 Group: System Environment/Daemons
 # The bundled libraries are private, and package names differ between distributions.
 AutoReqProv: no
-Requires: /usr/bin/@PYTHON@, glibc >= @GLIBC@, (libgcc or libgcc_s1), (procps-ng or procps), (shadow-utils or shadow)
+Requires: @DEPENDENCY@glibc >= @GLIBC@, (libgcc or libgcc_s1), (procps-ng or procps), (shadow-utils or shadow)
 Requires(pre): coreutils
-Requires(post): /usr/bin/@PYTHON@, coreutils, grep, (shadow-utils or shadow), (policycoreutils if selinux-policy)
-Requires(preun): /usr/bin/@PYTHON@, coreutils, grep
+Requires(post): @DEPENDENCY@coreutils, grep, (shadow-utils or shadow), (policycoreutils if selinux-policy)
+Requires(preun): @DEPENDENCY@coreutils, grep
 Requires(postun): coreutils
 Recommends: (fence-agents-all or fence-agents), (iproute or iproute2), logrotate, openssh-clients, resource-agents
 Suggests: corosync >= 3.1, corosync-qdevice, sbd
@@ -49,6 +49,7 @@ cp -a "%{laid_out}/." "%{buildroot}/"
 %pre
 set -e
 @STEPS@
+require_python
 [ "$1" = 1 ] || require_supported_release
 
 %post

@@ -26,7 +26,7 @@ PACKAGES = (
 
 
 class Debian13Node(NetworkdNode):
-    """A node with Debian 13's systemd, Python and `PACKAGES`."""
+    """A node with Debian 13's systemd and `PACKAGES`."""
 
     @classmethod
     def image(cls) -> Path:
@@ -60,7 +60,12 @@ def _build_package(directory: Path) -> None:
         builder.install_units(BARE)
         builder.boot()
         lab.wait_for("the builder has booted", builder.has_booted)
-        offline = {"PATH": "/usr/sbin:/usr/bin", "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": "/lab/wheels"}
+        offline = {
+            "PYTHON": str(Path(sys.executable).resolve()),
+            "PATH": "/usr/sbin:/usr/bin",
+            "PIP_NO_INDEX": "1",
+            "PIP_FIND_LINKS": "/lab/wheels",
+        }
         builder.run(["/lab/source/run", "package"], env=offline)
         shutil.move(source / "dist", directory)
 
@@ -68,5 +73,5 @@ def _build_package(directory: Path) -> None:
 def download_wheels(lab: Lab, *wanted: str) -> None:
     """Download Python packages to /lab/wheels, because lab nodes cannot reach a package index."""
     directory = lab.directory / "wheels"
-    options = ["--quiet", "--python-version=3.13", "--only-binary=:all:", f"--constraint={ROOT}/constraints.txt"]
+    options = ["--quiet", "--only-binary=:all:", f"--constraint={ROOT}/constraints.txt"]
     subprocess.run([sys.executable, "-m", "pip", "download", *options, "--dest", directory, *wanted], check=True)

@@ -24,8 +24,6 @@ from tests.run import ROOT
 KEPT = ROOT / "build/packages"
 KEPT_MAX = 6
 SOURCES = re.findall(r'(?m)^sources="(.*)"', (ROOT / "run").read_text())[0].split()
-PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
-"""The interpreter that the packages depend on."""
 
 
 @cache
@@ -38,27 +36,6 @@ def current() -> Path:
 def as_rpm() -> Path:
     """Return the RPM of this checkout."""
     return kept(f"{source_digest()}-rpm", lambda directory: _build_checkout(directory, "--rpm"))
-
-
-@cache
-def interpreter() -> Path:
-    """Return a package that installs the running Python at `PYTHON`, for distributions with another version."""
-    return kept(f"python-{platform.python_version()}", _pack_interpreter)
-
-
-def _pack_interpreter(directory: Path) -> None:
-    with tempfile.TemporaryDirectory() as name:
-        root, prefix = Path(name, "root"), Path(sys.base_prefix)
-        unneeded = shutil.ignore_patterns("site-packages", "test", "config-*")
-        shutil.copytree(prefix / "lib" / PYTHON.name, root / "usr/lib" / PYTHON.name, ignore=unneeded)
-        for file in (prefix / "bin" / PYTHON.name, *prefix.glob(f"lib/lib{PYTHON.name}.so.*")):
-            (root / "usr" / file.parent.name).mkdir(exist_ok=True)
-            shutil.copy2(file, root / "usr" / file.parent.name)
-        (root / "DEBIAN").mkdir()
-        fields = f"Version: {platform.python_version()}\nArchitecture: all\nMaintainer: -\nDescription: -\n"
-        (root / "DEBIAN/control").write_text(f"Package: {PYTHON.name}\n{fields}")
-        directory.mkdir()
-        subprocess.run(["dpkg-deb", "-Znone", "--build", root, directory], check=True, capture_output=True)
 
 
 def of_release(commit: str = released.RELEASED) -> Path:
@@ -97,7 +74,7 @@ def _build_release(commit: str, directory: Path) -> None:
     with tempfile.TemporaryDirectory() as name:
         source = Path(name, "source")
         released.take_out(commit, source)
-        build(released.install(source, Path(name, "environment")) / "python", source, directory)
+        build(released.install(source, Path(name, "environment"), released.libraries()) / "python", source, directory)
 
 
 def _build_checkout(directory: Path, *options: str) -> None:
@@ -108,14 +85,14 @@ def _build_checkout(directory: Path, *options: str) -> None:
         source = Path(name, "source")
         source.mkdir()
         subprocess.run(["cp", "-R", "--parents", *SOURCES, source], cwd=ROOT, check=True)
-        build(released.install(source, Path(name, "environment")) / "python", ROOT, directory, *options)
+        commands = released.install(source, Path(name, "environment"), Path(sys.prefix))
+        build(commands / "python", ROOT, directory, *options)
 
 
 def build(python: Path, source: Path, directory: Path, *options: str) -> None:
     """Package the environment of `python` with the build script in `source`."""
     command = [python, "-I", source / "packages", directory, *options]
-    environment = os.environ | {"PYTHON": PYTHON.name}
-    done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 

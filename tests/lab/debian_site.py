@@ -58,24 +58,19 @@ class Site(PlainSite):
         self.do("ssh-keygen -q -t rsa -b 2048 -N '' -f /lab/id_rsa")
         self.everywhere(_SSH)
 
-    def prepare_package(self, names: Iterable[str] = (), package: Path | None = None) -> str:
-        """Return the nodes' path of `package`, which defaults to this checkout's package for their distribution.
+    def prepare_package(self, package: Path | None = None) -> str:
+        """Return the nodes' path of `package`, which defaults to this checkout's package for their distribution."""
+        return self.bring(self._prepared_package(package))
 
-        If the package needs the tests' Python and the distribution has another version, install that Python.
-        """
-        return self.bring(self._prepared_package(names, package))
-
-    def _prepared_package(self, names: Iterable[str], package: Path | None) -> Path:
+    def _prepared_package(self, package: Path | None) -> Path:
         if isinstance(self[self.names[0]], debian_13.Debian13Node):
             return package or debian_13.package()
-        if not debian_package.PYTHON.exists():
-            self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(debian_package.interpreter())}", names)
         return package or debian_package.current()
 
     def install(self, names: Iterable[str] = (), package: Path | None = None, *, shared: bool = True) -> None:
         """Install the Pacekeeper package. With `shared`, new nodes share the libraries of this checkout's package."""
         names = list(names or self.names)
-        file = self._prepared_package(names, package)
+        file = self._prepared_package(package)
         linked = [name for name in names if shared and not package and shared_install.link_libraries(file, self[name])]
         self._sharing = self._sharing - set(names) | set(linked)
         if linked:

@@ -1,15 +1,18 @@
 """Install released versions from the Git history, for compatibility tests.
 
-Each release gets its own virtual environment, which shares third-party packages with the running one.
+Each release gets its own virtual environment, with the distribution's Python, as on a node that runs the release. The
+environments share one copy of the third-party packages.
 """
 
 import subprocess
-import sys
-import sysconfig
-import venv
+import tempfile
+import tomllib
 from pathlib import Path
 
+from ipc.files.descriptors import exclusive_lock
+
 ROOT = Path(__file__).parents[2]
+DISTRIBUTION_PYTHON = "/usr/bin/python3"
 RELEASED = "263b8de69191cb0099d870a271eba0b43cc44d9d"
 """Release 1.2, the only release whose nodes and programs are supported."""
 RELEASES = (
@@ -41,12 +44,32 @@ def take_out(commit: str, target: Path) -> None:
     subprocess.run(["tar", "--extract", "--directory", str(target)], input=archive, check=True)
 
 
-def install(source: Path, target: Path) -> Path:
-    """Install a source tree in a new virtual environment and return the directory of its commands."""
-    venv.create(target, symlinks=True)
-    packages = Path(sysconfig.get_path("purelib", vars={"base": str(target), "platbase": str(target)}))
+def libraries() -> Path:
+    """Return a cached virtual environment of the distribution's Python, with the libraries that release 1.2 pins."""
+    prefix = ROOT / "build/released-libraries"
+    prefix.parent.mkdir(exist_ok=True)
+    with exclusive_lock(prefix.parent), tempfile.TemporaryDirectory() as name:
+        if not (prefix / "complete").exists():
+            take_out(RELEASED, Path(name))
+            project = tomllib.loads(Path(name, "pyproject.toml").read_text())["project"]
+            wanted = ["setuptools", *project["dependencies"], *project["optional-dependencies"]["console"]]
+            subprocess.run([DISTRIBUTION_PYTHON, "-m", "venv", "--clear", prefix], check=True)
+            pip = [prefix / "bin/python", "-m", "pip", "install", "--quiet", f"--constraint={name}/constraints.txt"]
+            subprocess.run([*pip, *wanted], check=True)
+            (prefix / "complete").touch()
+    return prefix
+
+
+def install(source: Path, target: Path, model: Path) -> Path:
+    """Install a source tree in a new virtual environment and return the directory of its commands.
+
+    The environment has the interpreter and the third-party packages of the environment `model`.
+    """
+    subprocess.run([(model / "bin/python").resolve(), "-m", "venv", "--without-pip", target], check=True)
+    (shared,) = model.glob("lib/python*/site-packages")
+    packages = target / shared.relative_to(model)
     commands = target / "bin"
-    for each in Path(sysconfig.get_path("purelib")).iterdir():
+    for each in shared.iterdir():
         if "pacekeeper-" not in each.name and not (source / each.name).is_dir():
             (packages / each.name).symlink_to(each)
     options = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-compile"]
@@ -59,5 +82,4 @@ def make(directory: Path, commit: str = RELEASED) -> Path:
     source = directory / "source"
     source.mkdir()
     take_out(commit, source)
-    assert sys.prefix != sys.base_prefix, "the lab's commands are those of a virtual environment"
-    return install(source, directory / "released")
+    return install(source, directory / "released", libraries())

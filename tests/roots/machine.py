@@ -7,6 +7,7 @@ import os
 import shutil
 import ssl
 import subprocess
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,8 +16,8 @@ from typing import IO
 from tests.roots import images
 
 ROOT = Path(__file__).parents[2]
-PREREQUISITES = "python3 python3-venv"
-"""The packages that README.md asks for."""
+PREREQUISITES = "ca-certificates"
+"""README.md asks only for Python, which the system gets from the host. pip needs the certificates."""
 PEERS = "git pacemaker pacemaker-cli-utils corosync crmsh"
 INHERITED_VARIABLES = ("http_proxy", "https_proxy", "no_proxy", "PIP_INDEX_URL", "PIP_DEFAULT_TIMEOUT")
 _ENTER = """
@@ -39,7 +40,9 @@ if [ -n "$CERTIFICATES" ]; then
     printf '[global]\\ncert = /etc/ssl/host.crt\\n' >root/etc/pip.conf
 fi
 grep -q "^$USER:" root/etc/passwd || chroot root useradd --create-home --shell /bin/bash "$USER"
-mkdir -p "root$HOME/pacekeeper" root/old
+mkdir -p "root$HOME/pacekeeper" root/old root/opt/python
+mount --bind -o ro "$HOST_PYTHON" root/opt/python
+ln -sf /opt/python/bin/python3 root/usr/local/bin/python3.15
 mount --bind source "root$HOME/pacekeeper"
 cd root
 pivot_root . old
@@ -48,7 +51,7 @@ rmdir /old
 cd "$HOME/pacekeeper"
 chown -R "$USER:" .
 [ "$USER" = root ] || PATH=/usr/local/bin:/usr/bin:/bin
-unset IMAGE CERTIFICATES
+unset IMAGE CERTIFICATES HOST_PYTHON
 # This shell stays as process 1 to reap orphans.
 setsid --wait setpriv --reuid "$USER" --regid "$USER" --init-groups "$@" || exit
 """
@@ -106,6 +109,7 @@ class Machine:
             "USER": user,
             "LOGNAME": user,
             "HOME": home,
+            "HOST_PYTHON": sys.base_prefix,
             "IMAGE": str(self.case.image()),
             "CERTIFICATES": os.environ.get("PIP_CERT") or ssl.get_default_verify_paths().cafile or "",
         }

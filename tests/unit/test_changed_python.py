@@ -16,6 +16,7 @@ CURRENT = f"3.{sys.version_info.minor}"
 FAKE_PYTHON = """\
 #!/bin/sh
 case $* in
+*realpath*) readlink -f "$0" ;;
 *'print('*) echo {version} ;;
 '-m venv '*) mkdir -p "$3/bin"; ln -s "$0" "$3/bin/python"; echo 'version = {version}.2' >"$3/pyvenv.cfg" ;;
 esac
@@ -68,7 +69,7 @@ def test_launchers_refer_to_the_manual_if_the_interpreter_was_removed(launcher, 
 @pytest.mark.parametrize(
     ("file", "advice"),
     [
-        ("pyvenv.cfg", "python3 -m venv --clear {0}\n  {0}/bin/pip install .\n"),
+        ("pyvenv.cfg", "python" + CURRENT + " -m venv --clear {0}\n  {0}/bin/pip install .\n"),
         ("lib/python3.9/site-packages/uvicorn", "pip install '.[console]'\n"),
         ("pipx_metadata.json", "PIPX_HOME={0.parents[1]} pipx reinstall pacekeeper\n"),
         (".installed", "VENV={0} ./run setup\n"),
@@ -95,10 +96,10 @@ def test_run_rebuilds_an_environment_whose_python_has_changed(tmp_path, kind, ch
         return re.findall("rebuilding|installing|editable(?=[)])", done.stderr)
 
     old = tmp_path / "python3"
-    new = old if change == "upgraded" else tmp_path / "python3.13"
-    write_program(old, FAKE_PYTHON.format(version="3.11"))
+    new = old if change == "upgraded" else tmp_path / "python3.16"
+    write_program(old, FAKE_PYTHON.format(version="3.15"))
     first = set_up(old, *kind)
-    write_program(new, FAKE_PYTHON.format(version="3.13"))
+    write_program(new, FAKE_PYTHON.format(version="3.16"))
     if change == "removed":
         old.unlink()
 
@@ -108,21 +109,19 @@ def test_run_rebuilds_an_environment_whose_python_has_changed(tmp_path, kind, ch
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_environment", [False, True])
-def test_run_skips_a_python_without_the_required_system_calls(tmp_path, has_environment):
+def test_run_skips_an_older_python_and_resolves_links(tmp_path, has_environment):
     first, second = tmp_path / "python3", tmp_path / "complete"
     variables = {"VENV": str(tmp_path / "venv"), "PATH": str(tmp_path / "bin")}
     (tmp_path / "bin").mkdir()
-    for tool in ("dirname", "grep", "rm", "mkdir", "ln", "find", "sort", "xargs", "sha256sum", "cat"):
+    for tool in ("dirname", "grep", "rm", "mkdir", "ln", "find", "sort", "xargs", "sha256sum", "cat", "readlink"):
         (tmp_path / "bin" / tool).symlink_to(shutil.which(tool))
-    write_program(first, FAKE_PYTHON.format(version="3.11"))
+    write_program(first, FAKE_PYTHON.format(version="3.15"))
     (tmp_path / "bin/python3").symlink_to(first)
     if has_environment:
         assert run(ROOT / "run", "setup", "dev", **variables).returncode == 0
-    write_program(second, FAKE_PYTHON.format(version="3.11"))
-    write_program(
-        first, FAKE_PYTHON.format(version="3.11").replace("case $* in", "case $* in\n*pidfd_open*) exit 1 ;;")
-    )
-    (tmp_path / "bin/python3.13").symlink_to(second)
+    write_program(second, FAKE_PYTHON.format(version="3.15"))
+    write_program(first, FAKE_PYTHON.format(version="3.15").replace("case $* in", "case $* in\n*3,?15*) exit 1 ;;"))
+    (tmp_path / "bin/python3.15").symlink_to(second)
 
     done = run(ROOT / "run", "setup", "dev", **variables)
 

@@ -145,7 +145,9 @@ def test_role_works_with_the_newest_ansible() -> None:
     create = block("ansible.md", "for the first run only").text.strip()
     with machines(4, packages=("openssh-server",), kind=debian_13.Debian13Node) as site:
         debian_13.download_wheels(site.lab, NEWEST)
-        site.do("python3 -m venv venv; venv/bin/pip install --no-index --find-links /lab/wheels ansible-core", CONTROL)
+        site.do(
+            "python3.15 -m venv venv; venv/bin/pip install --no-index --find-links /lab/wheels ansible-core", CONTROL
+        )
         site.do("ln -s /root/venv/bin/ansible-playbook /usr/bin", CONTROL)
         prepare(site, "heartbeat")
         build_and_correct_drift(site, create, block("ansible.md", "A normal run").text.strip())

@@ -130,7 +130,7 @@ def test_nodes_installed_from_a_wheel_and_a_git_url_fail_over() -> None:
             f'git init -q /lab/source; cd "{ROOT}"; cp -r --parents .gitignore {SOURCES} /lab/source; cd /lab/source\n'
             "git add .; git -c user.name=test -c user.email=test@example.com commit -qm Sources"
         )
-        site.do(f"{offline}; python3 -m venv builder; builder/bin/pip wheel --no-deps /lab/source; rm -r builder")
+        site.do(f"{offline}; python3.15 -m venv builder; builder/bin/pip wheel --no-deps /lab/source; rm -r builder")
         for name, source in {"node1": "pacekeeper-*.whl", "node2": "git+file:///lab/source"}.items():
             site.do("\n".join([offline, *steps.replacing({"install .": f"install {source}"}).commands]), name)
         site.do("rm -r /lab/source")
@@ -152,7 +152,7 @@ def test_pip_and_pipx_installations_are_repaired_after_a_change_of_python() -> N
     with machines() as site:
         download_dependencies(site, "pipx", "pip")
         in_checkout(site, block("installation.md", "## Installing with pip"), "node1")
-        site.do("python3 -m venv pipx; pipx/bin/pip install --no-index --find-links /lab/wheels pipx", "node2")
+        site.do("python3.15 -m venv pipx; pipx/bin/pip install --no-index --find-links /lab/wheels pipx", "node2")
         site.do("ln -sf /root/pipx/bin/pipx /usr/bin", "node2")
         in_checkout(site, by_pipx, "node2")
         site.form()

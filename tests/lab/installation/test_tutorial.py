@@ -66,7 +66,7 @@ def site(request: pytest.FixtureRequest) -> Iterator[Site]:
             site.do("cd /usr/bin; mv ipmitool ipmitool.real; install /dev/stdin ipmitool", node, stdin=IPMITOOL)
             site.do("install /dev/stdin /sbin/mount.nfs", node, stdin=MOUNT_NFS)
             site.do("cd /etc/apt; rm -f sources.list sources.list.d/*; cat >apt.conf.d/99lab", node, stdin=OFFLINE_APT)
-        site.everywhere(f"dpkg --remove crmsh; cp {site.prepare_package(NODES)} /root", NODES)
+        site.everywhere(f"dpkg --remove crmsh; cp {site.prepare_package()} /root", NODES)
         yield site
 
 

@@ -3,13 +3,13 @@
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from host.install.file_diversions import OWN_LIST
 from tests.lab import debian_package
-from tests.lab.debian_package import PYTHON
 from tests.lab.debian_site import Site, machines
 from tests.lab.installed_documentation import assert_documentation_is_installed
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
@@ -22,6 +22,7 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("rpmbuild") is None, reason="there is no rpmbuild (Debian: rpm)"),
 ]
 
+PYTHON = Path(sys.executable).resolve()
 NO_FILES = "%description\n%files\n"
 BASE = f"Provides: /bin/sh, {PYTHON}, glibc = 2.99, libgcc, procps-ng, shadow-utils, coreutils, grep\n{NO_FILES}"
 THEIRS = "/usr/sbin/crm_mon /usr/sbin/pcs /usr/libexec/pacemaker/pacemaker-fenced"
@@ -229,7 +230,10 @@ def test_a_node_runs_in_a_chroot_with_only_the_declared_dependencies() -> None:
         (site.lab.directory / "files").write_text(files_of(*REQUIRED))
         site.do(OWN_ROOT)
         rpm, inside = "rpm --root /srv/root", "chroot /srv/root"
-        assert f"{PYTHON} is needed" in site.ask(f"{rpm} --install {package}")
+        assert "procps" in site.ask(f"{rpm} --install {package}")
+        if not PYTHON.is_relative_to("/usr/bin"):
+            assert f"was built for {PYTHON}" in site.ask(f"{rpm} --install --nodeps {package}")
+            site.do(f"cp -a --parents {sys.base_prefix} /srv/root")
         assert "failed" not in site.do(f"{rpm} --install {base} {package} 2>&1")
         assert site.ask(f"{rpm} --verify pacekeeper") == ""
         assert "haclient" in site.do(f"{inside} id hacluster")

@@ -15,6 +15,7 @@ from unittest.mock import Mock
 import psutil
 import pytest
 
+from ipc.system import syscalls
 from lab.namespaces.waiting import wait_for
 from lrmd.saved_state_files import process_start_time
 from ocf import processes
@@ -137,14 +138,14 @@ def test_exited_session_leader_counts_as_gone_on_every_kernel(spawn, monkeypatch
     leader = spawn("sh", "-c", "sleep 60 & read line")
     known = processes.process(leader.pid)
     leader.communicate(b"\n")
-    monkeypatch.setattr(os, "pidfd_open", Mock(side_effect=OSError(number, os.strerror(number))))
+    monkeypatch.setattr(syscalls, "pidfd_open", Mock(side_effect=OSError(number, os.strerror(number))))
     processes.send(known, signal.SIGTERM)
     assert processes.end([known], [(signal.SIGTERM, 1)]) == []
 
 
 def test_lack_of_descriptors_does_not_make_a_process_count_as_gone(spawn, monkeypatch):
     known = processes.process(spawn("cat").pid)
-    monkeypatch.setattr(os, "pidfd_open", Mock(side_effect=OSError(errno.EMFILE, "no descriptor")))
+    monkeypatch.setattr(syscalls, "pidfd_open", Mock(side_effect=OSError(errno.EMFILE, "no descriptor")))
     with pytest.raises(OSError, match="no descriptor"):
         processes.end([known], [(signal.SIGTERM, 1)])
 
