@@ -97,7 +97,7 @@ def clean_commit() -> str:
         if subprocess.check_output(["git", "status", "--porcelain", *find_packages()], cwd=checkout):
             return ""
         return subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=checkout, text=True)[:8]
-    except (FileNotFoundError, subprocess.CalledProcessError):
+    except FileNotFoundError, subprocess.CalledProcessError:
         return ""
 
 

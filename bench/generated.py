@@ -77,7 +77,7 @@ def with_utilization(document: str, strategy: str) -> str:
     return f"{head}<status>{status}"
 
 
-def _plain(primitives: int, nodes: int) -> "_Cluster":
+def _plain(primitives: int, nodes: int) -> _Cluster:
     made = _Cluster(nodes, runs=False, fencing=False)
     grouped = primitives * 2 // 5 // 4 * 4
     made.add_groups(range(grouped), 4)

@@ -190,7 +190,7 @@ def _used_ms(pid: int) -> int:
     """Return the user and system time of a process and its exited children."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return 0
     return sum(int(field) for field in fields[11:15]) * 1000 // _TICKS
 

@@ -152,7 +152,7 @@ def report(results: dict[str, Gaps]) -> str:
     rows += [(title, cell(gaps.switchovers), cell(gaps.power_cuts)) for title, gaps in results.items()]
     titles = list(results)
     for title in titles[1:]:
-        switchover, power_cut = map(ratio, results[title], results[titles[0]])
+        switchover, power_cut = map(ratio, results[title], results[titles[0]], strict=False)
         rows.append((f"{titles[0]} / {title}", switchover, power_cut))
     return table(rows)
 

@@ -237,7 +237,7 @@ def _run(side: str, options: argparse.Namespace, daemon: Path) -> Run:
             for node in lab.nodes.values():
                 node.run(["ip", "route", "replace", f"{NETWORK}0/24", "dev", INTERFACE, "quickack", "1"])
         provider = PROVIDERS["debian" if side == "peer" else options.agents]
-        places = "".join(map(_only_on, services, remotes)) if light else _ON_REMOTES
+        places = "".join(map(_only_on, services, remotes, strict=False)) if light else _ON_REMOTES
         return _measure(site, services, provider, places, options.limit * 1000)
 
 

@@ -191,7 +191,7 @@ class WarmWorker:
         )
         self._frames = FrameReader()
 
-    def __enter__(self) -> "WarmWorker":
+    def __enter__(self) -> WarmWorker:
         return self
 
     def __exit__(

@@ -59,7 +59,7 @@ def main() -> int:
                 client.wait_idle(LIMIT_MS)
                 if change % max(1, options.changes // SAMPLES) == 0:
                     xml = client.query()
-                    usage = map(max, *(_usage(lab[name]) for name in NODES))
+                    usage = map(max, *(_usage(lab[name]) for name in NODES), strict=False)
                     rows.append(tuple(map(str, (change, _operations(xml), len(xml) // 1024, *usage))))
                     print_line("  " + ", ".join(rows[-1]))
         faults = [line for name in NODES for line in _logged_faults(lab[name])]

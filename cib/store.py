@@ -276,7 +276,7 @@ class Store:
         """Return the stored commit mark, or None if it is missing or unreadable."""
         try:
             return from_json(self._files.read(COMMIT_MARK) or b"", CommitMark)
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None
 
     def divergences(self) -> tuple[KeptCib, ...]:

@@ -5,12 +5,10 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
 
 from console.forked_worker import ForkedWorker
 from manage.frontend.page_render_thread import PageThread
 
-Result = TypeVar("Result")
 OF_ONE_MAX = 2
 """The maximum number of computations per user. Starting another cancels the oldest."""
 FRESH_S = 30.0
@@ -19,7 +17,7 @@ Key = tuple[str, Hashable]
 """The user and the query that identify a computation."""
 
 
-class BackgroundResults(Generic[Result]):
+class BackgroundResults[Result]:
     """Tracks background computations by user and query. Each returns a value of type `kind`."""
 
     def __init__(self, engine: PageThread, kind: type[Result]) -> None:

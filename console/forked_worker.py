@@ -18,7 +18,7 @@ import signal
 import time
 import traceback
 from collections.abc import Callable
-from typing import Generic, NoReturn, TypeVar
+from typing import NoReturn
 
 import msgspec
 
@@ -28,7 +28,6 @@ from manage.common.crm_syntax_errors import LanguageError
 from manage.frontend.page_render_thread import PageThread
 from ocf.lib import process_table
 
-Result = TypeVar("Result")
 PROCESSOR_S_MAX = 80
 """The CPU time after which the kernel kills a child."""
 ELAPSED_S_MAX = 90.0
@@ -47,7 +46,7 @@ class _Refusal(msgspec.Struct):
     details: tuple[str, ...]
 
 
-class ForkedWorker(Generic[Result]):
+class ForkedWorker[Result]:
     """Runs a limited number of computations concurrently in forked children. Each returns a value of type `kind`."""
 
     def __init__(self, engine: PageThread, kind: type[Result]) -> None:

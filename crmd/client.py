@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import count
 from types import TracebackType
-from typing import TYPE_CHECKING, BinaryIO, Literal, TypeVar
+from typing import TYPE_CHECKING, BinaryIO, Literal
 
 from cib.requests import Request, Write
 from crmd.client_errors import ClientError, NotConnected
@@ -96,25 +96,6 @@ CHECK_FENCING_MS = 300_000
 
 CHANGE_FILES_MS = 150_000
 """The timeout for changing ha.cf or authkeys, which is twice the time that the DC waits for a member."""
-
-ReplyType = TypeVar(
-    "ReplyType",
-    WritesTried,
-    DevicesQueried,
-    Disks,
-    CibContent,
-    CibApplied,
-    ClusterState,
-    Done,
-    FenceRecords,
-    FencingChecked,
-    FilesChanged,
-    Divergences,
-    Messaging,
-    Metadata,
-    Output,
-    PrivateValues,
-)
 
 
 class Client:
@@ -346,7 +327,25 @@ class Client:
     ) -> None:
         self.close()
 
-    def _ask(self, make: Callable[[int], ClientRequest], kind: type[ReplyType], limit_ms: int = 0) -> ReplyType:
+    def _ask[
+        ReplyType: (
+            WritesTried,
+            DevicesQueried,
+            Disks,
+            CibContent,
+            CibApplied,
+            ClusterState,
+            Done,
+            FenceRecords,
+            FencingChecked,
+            FilesChanged,
+            Divergences,
+            Messaging,
+            Metadata,
+            Output,
+            PrivateValues,
+        )
+    ](self, make: Callable[[int], ClientRequest], kind: type[ReplyType], limit_ms: int = 0) -> ReplyType:
         request = make(next(self._numbers))
         if (local := self.intercept(request)) is not None:
             return _expect(local, kind)
@@ -368,7 +367,25 @@ def _event_of(reply: ClientReply) -> WatchEvent | None:
     return reply if isinstance(reply, CibContent | CibChanged | ClusterState) else None
 
 
-def _expect(reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
+def _expect[
+    ReplyType: (
+        WritesTried,
+        DevicesQueried,
+        Disks,
+        CibContent,
+        CibApplied,
+        ClusterState,
+        Done,
+        FenceRecords,
+        FencingChecked,
+        FilesChanged,
+        Divergences,
+        Messaging,
+        Metadata,
+        Output,
+        PrivateValues,
+    )
+](reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
     if isinstance(reply, Failed):
         raise ClientError(reply.rc, reply.text, reply.details, reply.cause)
     if not isinstance(reply, kind):
@@ -422,7 +439,7 @@ def _closing_error(connection: FramedSocket) -> Failed | None:
     connection.set_timeout(CLOSING_ERROR_S)
     try:
         reply = decode_reply(connection.receive())
-    except (OSError, MalformedClientMessage):
+    except OSError, MalformedClientMessage:
         return None
     return reply if isinstance(reply, Failed) and _closes_connection(reply) else None
 

@@ -501,7 +501,7 @@ class FenceRecord(msgspec.Struct, frozen=True):
     """Whether the state is `failed` only because the fencing was no longer needed."""
 
     @classmethod
-    def of(cls, record: KeptRecord) -> "FenceRecord":
+    def of(cls, record: KeptRecord) -> FenceRecord:
         """Convert the fencer's internal record to the client format."""
         return msgspec.convert(record, cls, from_attributes=True)
 

@@ -35,10 +35,9 @@ class TellDc(msgspec.Struct, frozen=True, tag=True):
 Common = Effect | SendToMembers | TellDc
 
 Asked = TypeVar("Asked", contravariant=True)
-Each = TypeVar("Each")
 
 
-class Outbox(Generic[Asked]):
+class Outbox(Generic[Asked]):  # noqa: UP046 - type parameters cannot declare variance
     """An ordered queue of effects, which are a component's requests to send a message, set a timer or write a log
     record.
 
@@ -69,7 +68,7 @@ class Outbox(Generic[Asked]):
         self.effects += [timer.off() for timer in timers]
 
 
-def take(outbox: Outbox[Each]) -> list[Common | Each]:
+def take[Each](outbox: Outbox[Each]) -> list[Common | Each]:
     """Remove and return all queued effects (I/O requests), so that the caller can perform them."""
     effects, outbox.effects = outbox.effects, []
     return effects

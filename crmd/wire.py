@@ -51,5 +51,5 @@ def number_of(payload: bytes) -> int:
     """Return the request ID in a payload, or 0 if it cannot be decoded."""
     try:
         return _numbered.decode(payload).id
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return 0

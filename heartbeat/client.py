@@ -25,7 +25,7 @@ class HeartbeatClient:
         self._connection = connection
 
     @classmethod
-    async def connect(cls, directories: NodeDirectories) -> "HeartbeatClient":
+    async def connect(cls, directories: NodeDirectories) -> HeartbeatClient:
         """Connect to the heartbeat daemon and register as its controller (crmd), retrying indefinitely.
 
         Use `asyncio.timeout` to limit the wait.
@@ -64,5 +64,5 @@ async def ask_status(directories: NodeDirectories) -> Status | None:
                 return msgspec.msgpack.decode(await connection.receive() or b"", type=Status)
             finally:
                 connection.close()
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         return None

@@ -1,7 +1,6 @@
 """Queries about the other members. They need the controller's client, so they run in a separate process."""
 
 import os
-from typing import TypeVar
 
 import msgspec
 
@@ -14,8 +13,6 @@ from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
 
 ANSWER_S_MAX = 20.0
 """The query timeout. It is short because administrators also restart nodes when the cluster is unresponsive."""
-
-Answer = TypeVar("Answer")
 
 
 class QueryFailed(Exception):
@@ -35,7 +32,7 @@ def restart_risks(directories: NodeDirectories) -> list[str]:
     return _query(directories, "restart", list[str]) or []
 
 
-def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> Answer | None:
+def _query[Answer](directories: NodeDirectories, subject: str, kind: type[Answer]) -> Answer | None:
     """Run a query in a subprocess and return the decoded result, or None if the local controller is not running."""
     try:
         BlockingConnection(directories.crmd_socket).close()
@@ -48,5 +45,5 @@ def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> An
         if done.code:
             raise QueryFailed(done.problem)
         return msgspec.json.decode(done.raw_output, type=kind)
-    except (ProgramError, msgspec.MsgspecError):
+    except ProgramError, msgspec.MsgspecError:
         raise QueryFailed("the members did not answer") from None

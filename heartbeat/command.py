@@ -12,7 +12,7 @@ import textwrap
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TextIO, TypeVar
+from typing import TextIO
 
 import msgspec
 
@@ -37,8 +37,6 @@ from ipc.system.programs import systemctl
 from ipc.system.waiting import FOREVER, wait_for
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
-
-Answer = TypeVar("Answer", Status, Stopped, ReloadResult)
 
 OK, FAILED, INVALID_ARGUMENT, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 2, 3, 4, 6
 NOTHING_TO_RELOAD = 7
@@ -714,7 +712,7 @@ def _query_status(directories: NodeDirectories) -> Status | None:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
             _send_request(connection, StatusQuery())
             return _permitted(msgspec.msgpack.decode(connection.receive(), type=Status | NotPermitted))
-    except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
+    except DaemonUnreachable, TimeoutError, msgspec.MsgspecError:
         return None
 
 
@@ -727,7 +725,7 @@ def _send_request(connection: BlockingConnection, message: StatusQuery | StopNod
         connection.send(msgspec.msgpack.encode(message))
 
 
-def _permitted(answer: Answer | NotPermitted) -> Answer:
+def _permitted[Answer: (Status, Stopped, ReloadResult)](answer: Answer | NotPermitted) -> Answer:
     if isinstance(answer, NotPermitted):
         raise _NotPermitted(answer.text)
     return answer

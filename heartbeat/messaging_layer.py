@@ -6,7 +6,6 @@ docs/design/messaging.md lists the guarantees that it provides.
 
 from abc import ABC, abstractmethod
 from enum import Enum
-from typing import Generic, TypeVar
 
 from msgspec.structs import replace
 
@@ -58,8 +57,6 @@ from ipc.supervision import ViewState
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
 
-EngineEffect = TypeVar("EngineEffect")
-
 STATE_RETRY_TIMER = "node.state_retry"
 STATE_RETRY_MS = 2000
 
@@ -75,7 +72,7 @@ class Lifecycle(Enum):
     OVER = "stopped"
 
 
-class MessagingLayer(ABC, Generic[EngineEffect]):
+class MessagingLayer[EngineEffect](ABC):
     """The base class of the membership and messaging state machines of the native and Corosync cluster stacks."""
 
     def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: ResetPromise) -> None:

@@ -44,7 +44,7 @@ def leftover_voter_problems(directories: NodeDirectories, nodes: Sequence[str]) 
     """Yield a warning if the saved voters, which take precedence over ha.cf, are all missing from its `nodes`."""
     try:
         voters = state_file.read_state(directories.state).nodes
-    except (OSError, state_file.StateUnreadable):
+    except OSError, state_file.StateUnreadable:
         return  # The daemon reports this.
     if voters and set(voters).isdisjoint(nodes):
         text = f"the file belongs to an earlier cluster of {', '.join(voters)}, so this node will not reach quorum"

@@ -49,7 +49,7 @@ class Machine(msgspec.Struct, frozen=True, array_like=True):
     addresses: tuple[int, ...] = ()
     """The MAC addresses of the first few network cards."""
 
-    def differs_from(self, other: "Machine") -> bool:
+    def differs_from(self, other: Machine) -> bool:
         """Return whether the two are certainly different machines. An added or missing card makes no difference."""
         if self.board and other.board and self.board != other.board:
             return True

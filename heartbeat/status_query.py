@@ -13,7 +13,7 @@ def running_status(directories: NodeDirectories) -> Status | None:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
             connection.send(msgspec.msgpack.encode(StatusQuery()))
             return msgspec.msgpack.decode(connection.receive(), type=Status)
-    except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
+    except DaemonUnreachable, TimeoutError, msgspec.MsgspecError:
         return None
 
 

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container
-from typing import TypeVar
 
 from ipc import exit_codes
 from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 
-T = TypeVar("T")
 MEMBERSHIP_CHANGING = (exit_codes.TRY_AGAIN, exit_codes.UNAVAILABLE)
 """The exit codes of a file change that is requested before all members have joined the DC."""
 
 
-def retry(request: Callable[[], T], timeout_s: float, pause_s: float = 0.1, *, only: Container[int] | None = None) -> T:
+def retry[T](
+    request: Callable[[], T], timeout_s: float, pause_s: float = 0.1, *, only: Container[int] | None = None
+) -> T:
     """Call `request` until it raises no Failure, and return its result. After the timeout, raise the last Failure.
 
     With `only`, a Failure with any other exit code is raised at once.

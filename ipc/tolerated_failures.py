@@ -29,7 +29,7 @@ class ToleratedFailures(msgspec.Struct, frozen=True):
         return ":".join(map(str, (call_id, changed_at, *msgspec.structs.astuple(self))))
 
     @classmethod
-    def from_attribute(cls, text: str, call_id: int | None, changed_at: int | None) -> "ToleratedFailures | None":
+    def from_attribute(cls, text: str, call_id: int | None, changed_at: int | None) -> ToleratedFailures | None:
         """Parse a history entry's value. Return None if it is malformed or belongs to an earlier result."""
         prefix = f"{call_id}:{changed_at}:"
         fields = text.removeprefix(prefix).split(":")

@@ -66,7 +66,7 @@ def outages_after(samples: list[Sample], kind: Kind, cause: int) -> list[AnswerG
 class Recording:
     """Reads a running probe in a thread."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         """Take over the probe's process; `close` ends it."""
         self._process = process
         self._samples: list[Sample] = []

@@ -86,7 +86,7 @@ class StatusRecorder:
             try:
                 with Client.connect(self._directories()) as client:
                     self._follow(client)
-            except (CibError, ClientError, OSError, RuntimeError, ValueError):
+            except CibError, ClientError, OSError, RuntimeError, ValueError:
                 # Reconnect: the node is off, its controller is restarting, or a patch was lost.
                 continue
 

@@ -67,7 +67,7 @@ class _Tail:
         """Read the available data. Return False if there is none or the pipe is closed."""
         try:
             data = os.read(self.fd, _READ_BYTES)
-        except (BlockingIOError, OSError):
+        except BlockingIOError, OSError:
             return False
         self.kept += data
         if (cut := len(self.kept) - self.limit) > 0:

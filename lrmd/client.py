@@ -20,7 +20,7 @@ class ExecutorClient:
         self._connection = connection
 
     @classmethod
-    async def connect(cls, directories: NodeDirectories) -> "ExecutorClient":
+    async def connect(cls, directories: NodeDirectories) -> ExecutorClient:
         """Connect once. Raises OSError when lrmd does not run."""
         return cls(await unix_sockets.connect(directories.lrmd_socket))
 

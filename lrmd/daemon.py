@@ -194,7 +194,7 @@ class ExecutorDaemon:
         self._agent_log.reopen()
         self._processes.reopen_logs()
 
-    def _link_ended(self, task: "asyncio.Task[None]") -> None:
+    def _link_ended(self, task: asyncio.Task[None]) -> None:
         """Make the executor exit if the asyncio task that talks to the heartbeat daemon has raised an exception.
 
         Such an exception is a bug. The heartbeat daemon then starts a new executor.

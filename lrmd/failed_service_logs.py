@@ -56,7 +56,7 @@ async def read_log(command: Sequence[str], environment: Mapping[str, str], *, wa
             *command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment,
             start_new_session=True,
         )  # fmt: skip
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     assert process.stdout is not None
     output = b""

@@ -176,7 +176,7 @@ def _detach_outputs() -> bool:
         sys.stdout.flush()
         sys.stderr.flush()
         null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
-    except (OSError, ValueError):  # The reader is gone, the agent closed the stream, or no descriptor is free.
+    except OSError, ValueError:  # The reader is gone, the agent closed the stream, or no descriptor is free.
         return False
     for target in range(3):
         os.dup2(null, target)

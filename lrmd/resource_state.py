@@ -290,7 +290,7 @@ class ResourceQueue:
         )
 
     @classmethod
-    def restored(cls, record: SavedResource) -> "ResourceQueue":
+    def restored(cls, record: SavedResource) -> ResourceQueue:
         """Rebuild a resource from its saved record. The caller recovers the pending jobs separately."""
         resource = cls(
             name=record.resource,

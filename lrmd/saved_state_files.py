@@ -14,7 +14,6 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import quote
 
 import msgspec
@@ -30,8 +29,6 @@ from ipc.transport.safe_decoding import from_msgpack
 from lrmd.events import NoteOperation, Recovered, SavedHead, SavedResource, UnfinishedOperation
 from lrmd.messages import Operation
 from ocf.lib import process_table
-
-T = TypeVar("T")
 
 _LIFE = "life"
 
@@ -223,12 +220,12 @@ class RunDirectory:
             return isinstance(error, FileNotFoundError)
         return True
 
-    def _read_all(self, prefix: str, kind: type[T]) -> list[T]:
+    def _read_all[T](self, prefix: str, kind: type[T]) -> list[T]:
         paths = sorted(path for path in self._root.iterdir() if path.name.startswith(prefix))
         values = [self._read(path, kind) for path in paths]
         return [value for value in values if value is not None]
 
-    def _read(self, path: Path, kind: type[T]) -> T | None:
+    def _read[T](self, path: Path, kind: type[T]) -> T | None:
         try:
             return from_msgpack(path.read_bytes(), kind)
         except FileNotFoundError:

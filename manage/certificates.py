@@ -117,7 +117,7 @@ def names_in(pem: bytes, ca: bytes) -> list[str]:
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
         known.verify_directly_issued_by(issuer)
         names = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (InvalidCertificate, ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound):
+    except InvalidCertificate, ValueError, TypeError, InvalidSignature, x509.ExtensionNotFound:
         return []
     if datetime.now(UTC) + RENEWED_BEFORE > known.not_valid_after_utc:
         return []

@@ -275,7 +275,7 @@ def _signals(call: Call, name: str, default: Signals) -> tuple[Signals, ...]:
     for word in call.text(name).split():
         try:
             found.append(Signals(int(word)) if is_number(word) else Signals[f"SIG{word.upper().removeprefix('SIG')}"])
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             call.warn(f"ignoring {word!r} in parameter {name}: expected a signal such as TERM or 15")
     return tuple(found or [default])
 

@@ -96,7 +96,7 @@ class Call:
         """Report a problem that does not fail the action."""
         sys.stderr.write(f"{text}\n")
 
-    def strict(self) -> "Call":
+    def strict(self) -> Call:
         """Return a copy of this agent invocation in which an invalid parameter value raises an error, as it does during
         a start.
 

@@ -201,7 +201,7 @@ def _descendants(call: Call, pid: int) -> list[Process]:
     return [each.process for each in process_search.marked(call, "anything") if each.launched_pid == pid]
 
 
-def _complete_start(call: Call, child: "subprocess.Popen[bytes]", began: float) -> None:
+def _complete_start(call: Call, child: subprocess.Popen[bytes], began: float) -> None:
     """Record the launched process and wait until it is ready. Raise AgentError on failure."""
     process = processes.process(child.pid)
     if process is not None:
@@ -221,7 +221,7 @@ def _complete_start(call: Call, child: "subprocess.Popen[bytes]", began: float) 
     wait_for(is_ready, FOREVER, 0.2)
 
 
-def _launch(call: Call) -> "subprocess.Popen[bytes]":
+def _launch(call: Call) -> subprocess.Popen[bytes]:
     """Start the program in a new session.
 
     It is launched through a shell that runs as the configured user. The shell parses the command-line options and opens

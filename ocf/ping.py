@@ -34,7 +34,7 @@ def look_up(hosts: Sequence[str], limit_s: float) -> dict[str, list[Target]]:
     for host in dict.fromkeys(hosts):
         try:
             found[host] = _addresses(host, socket.AI_NUMERICHOST)
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             names.append(host)
     threads = [threading.Thread(target=_look_up_one, args=(name, found), daemon=True) for name in names]
     for thread in threads:

@@ -56,5 +56,5 @@ def _look_up(name: str | None) -> tzinfo:
             return cast("tzinfo", zoneinfo.ZoneInfo(name.removeprefix(":")))
         with open(_SYSTEM_ZONE, "rb") as stream:
             return cast("tzinfo", zoneinfo.ZoneInfo.from_file(stream))
-    except (OSError, ValueError, zoneinfo.ZoneInfoNotFoundError):
+    except OSError, ValueError, zoneinfo.ZoneInfoNotFoundError:
         return datetime.now(UTC).astimezone().tzinfo or UTC

@@ -7,19 +7,16 @@ this module uses the same algorithm as Pacemaker.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
-
-_Item = TypeVar("_Item")
 
 
-def merge_sort(items: Sequence[_Item], compare: Callable[[_Item, _Item], int]) -> list[_Item]:
+def merge_sort[Item](items: Sequence[Item], compare: Callable[[Item, Item], int]) -> list[Item]:
     """Return the items sorted by `compare`. Equal items keep their original order."""
     if len(items) < 2:
         return list(items)
     middle = len(items) // 2
     left = merge_sort(items[:middle], compare)
     right = merge_sort(items[middle:], compare)
-    merged: list[_Item] = []
+    merged: list[Item] = []
     left_at = right_at = 0
     while left_at < len(left) and right_at < len(right):
         if compare(left[left_at], right[right_at]) <= 0:

@@ -42,7 +42,7 @@ class LeaseFile:
             record = from_json(content, _Record) if content else None
         except FileNotFoundError:
             return NO_LEASE
-        except (OSError, ValueError, msgspec.DecodeError):
+        except OSError, ValueError, msgspec.DecodeError:
             return REVOKED_LEASE
         return record.lease if record is not None and record.boot == self._boot else NO_LEASE
 

@@ -26,7 +26,7 @@ def change_trust(config: Path, order: Trust) -> ssl.SSLContext:
     trial = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     try:
         trial.load_verify_locations(cadata=order.authority)
-    except (ssl.SSLError, ValueError, TypeError):
+    except ssl.SSLError, ValueError, TypeError:
         raise ValueError("the received data is not a certificate") from None
     replace_file(file, authorities, 0o644)
     return machine_context(config)

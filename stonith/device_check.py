@@ -43,7 +43,7 @@ class _Reply:
         return describe_end(self.exit_code, self.errors or self.output)
 
 
-_Talk = Generator[_Question, _Reply, None]
+_Talk = Generator[_Question, _Reply]
 
 
 @dataclass(slots=True)

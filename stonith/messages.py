@@ -32,7 +32,7 @@ class FencingState(StrEnum):
     SUCCESS = "success"
 
     @classmethod
-    def ended(cls, *, well: bool) -> "FencingState":
+    def ended(cls, *, well: bool) -> FencingState:
         """Return the final state of a fencing operation that succeeded or failed."""
         return cls.SUCCESS if well else cls.FAILED
 

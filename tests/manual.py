@@ -27,7 +27,7 @@ class Block:
     text: str
     language: str = "sh"
 
-    def replacing(self, examples: Mapping[str, str]) -> "Block":
+    def replacing(self, examples: Mapping[str, str]) -> Block:
         """Substitute the lab's names and addresses for the example values, each of which must occur as a word."""
         for example in examples:
             assert re.search(_word(example), self.text), f"{self.page}:{self.line}: there is no '{example}'"

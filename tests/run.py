@@ -254,7 +254,7 @@ class Runner:
         background = [stage for stage in chosen if stage not in foreground]
         with ExitStack() as stack:
             started = [stack.enter_context(in_the_background(stage, self._planned(stage))) for stage in background]
-            return [*map(self._finish, foreground), *map(self._finish, background, started)]
+            return [*map(self._finish, foreground), *map(self._finish, background, started, strict=False)]
 
     def _finish(self, stage: Stage, background: tuple[subprocess.Popen[bytes], Path] | None = None) -> Outcome:
         print(f"== {stage.name}: {' '.join(stage.command)}", flush=True)  # noqa: T201

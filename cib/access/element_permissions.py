@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import IntFlag
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from cib.tree.xml import Element
 
@@ -16,7 +16,7 @@ class Mark(IntFlag):
     DENY = 4
 
 
-Marks: TypeAlias = dict[Element, Mark]
+type Marks = dict[Element, Mark]
 
 
 class Rights(NamedTuple):

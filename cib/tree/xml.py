@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from copy import deepcopy
-from typing import TypeAlias, cast
+from typing import cast
 
 from lxml import etree
 
@@ -19,7 +19,7 @@ from cib.values.xml_element_interface import described as described
 from cib.values.xml_element_interface import name_of as name_of  # Re-exported.
 from ipc.size_limits import LARGEST_MIB, MIB
 
-Element: TypeAlias = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements
+Element = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements
 
 MAX_BYTES = LARGEST_MIB * MIB
 """The largest document that can be parsed. Input from other processes is limited earlier, by `ipc.size_limits`."""
@@ -367,7 +367,7 @@ def select(root: Element, expression: str) -> list[Element | tuple[str, str]]:
     try:
         _refuse_costly(root, expression)
         found = root.getroottree().xpath(_optimised(expression))
-    except (etree.XPathError, ValueError):
+    except etree.XPathError, ValueError:
         return []
     if not isinstance(found, list):
         return []
@@ -409,7 +409,7 @@ def select_marked(root: Element, expression: str) -> list[Element]:
     try:
         _refuse_costly(root, expression)
         found = root.getroottree().xpath(expression)
-    except (etree.XPathError, ValueError):
+    except etree.XPathError, ValueError:
         return []
     marked: list[Element] = []
     for item in found if isinstance(found, list) else []:

@@ -6,7 +6,6 @@ A violation makes the document invalid, as in Pacemaker, whose schemas use the X
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeAlias
 
 from cib.catalogue.object_kinds import OBJECTS
 from cib.tree.schema_versions import NONE, Version, version_of
@@ -14,7 +13,7 @@ from cib.values.attribute_names import VERSION_ATTRIBUTES
 from cib.values.validation_reports import REPORTS_MAX, Report
 from cib.values.xml_element_interface import Element, name_of
 
-Reference: TypeAlias = tuple[Element, str, str]
+type Reference = tuple[Element, str, str]
 """A referring element, its referring attribute, and the id of the target."""
 
 _FREE_IDS = frozenset({"node", "obj_ref", "acl_target"})

@@ -70,7 +70,7 @@ class KnownAgents:
             return found
         try:
             return parse_metadata(self.metadata(agent_text(agent.standard, agent.provider, agent.type)))
-        except (ClientError, MalformedXml):
+        except ClientError, MalformedXml:
             return None
 
     def metadata(self, agent: str) -> bytes:

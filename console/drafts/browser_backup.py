@@ -64,7 +64,7 @@ def restore_draft(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) ->
                 wanted.document.set_attribute(place.element, place.attribute, masked)
     try:
         before = _with_objects(now, kept.names, kept.was)
-    except (Failure, LanguageError):
+    except Failure, LanguageError:
         before = now  # The original objects depend on something that was deleted.
     draft = Draft(user, now)
     draft.add_stage(before, wanted.cib, "restored from the browser")

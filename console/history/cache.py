@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import TypeVar, cast
+from typing import cast
 
 from manage.history.log_file_handle import StoredFile
 
-Value = TypeVar("Value")
 VALUES_MAX = 5000
 LARGE_MAX = 4
 
@@ -19,7 +18,7 @@ class FileCache:
         self._small: dict[Hashable, object] = {}
         self._large: dict[Hashable, object] = {}
 
-    def get(self, key: Hashable, make: Callable[[], Value]) -> Value:
+    def get[Value](self, key: Hashable, make: Callable[[], Value]) -> Value:
         """Return the cached value for `key`, calling `make` on a miss."""
         return _found(self._small, VALUES_MAX, key, make)
 
@@ -27,12 +26,12 @@ class FileCache:
         """Return whether `key` is cached. The separate cache for large values is not searched."""
         return key in self._small
 
-    def large(self, key: Hashable, make: Callable[[], Value]) -> Value:
+    def large[Value](self, key: Hashable, make: Callable[[], Value]) -> Value:
         """Return a cached large value, such as a CIB, calling `make` on a miss. Only a few are kept."""
         return _found(self._large, LARGE_MAX, key, make)
 
 
-def _found(known: dict[Hashable, object], most: int, key: Hashable, make: Callable[[], Value]) -> Value:
+def _found[Value](known: dict[Hashable, object], most: int, key: Hashable, make: Callable[[], Value]) -> Value:
     if key not in known:
         found = make()
         while len(known) >= most:

@@ -141,7 +141,7 @@ def _change_descriptions(archive: NodeArchive, one: ArchivedVersion, memory: Fil
     def compare() -> tuple[str, ...]:
         try:
             return changes_between(configuration(archive, before, memory), configuration(archive, one.file, memory))
-        except (Failure, CibError):
+        except Failure, CibError:
             return ()  # One file is damaged, which the version's page reports.
 
     return memory.get(_cache_key(archive, one), compare)

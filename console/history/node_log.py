@@ -30,6 +30,6 @@ def read_entries(
         own = read_window(
             archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything
         )
-    except (Failure, OSError):
+    except Failure, OSError:
         return window, missing  # There is no journal without systemd. The cluster log also records changes.
     return replace(window, entries=[*merge(window.entries, own.entries, key=lambda entry: entry.at)]), missing

@@ -129,5 +129,5 @@ def _changed(before: StoredFile | None, now: StoredFile) -> list[str]:
     try:
         heads = [head_of(read_document(file, HEAD_BYTES)).version for file in (before, now)]
         return [] if heads[0] == heads[1] else list(changes_between(configuration_in(before), configuration_in(now)))
-    except (Failure, CibError):
+    except Failure, CibError:
         return []

@@ -40,7 +40,7 @@ def configured_addresses(cib_directory: Path) -> list[str]:
     """
     try:
         found = virtual_ips(parse_xml((cib_directory / DOCUMENT).read_bytes()))
-    except (OSError, CibError):
+    except OSError, CibError:
         return []
     return sorted((address for address in found if not _is_link_local(address)), key=_order)
 

@@ -241,7 +241,7 @@ async def serve_control_socket(
                     found = msgspec.structs.replace(found, word=new_word())
                 writer.write(msgspec.json.encode(found) + b"\n")
                 await writer.drain()
-        except (OSError, ValueError, TimeoutError):
+        except OSError, ValueError, TimeoutError:
             pass  # The client disconnected or sent no valid request.
         finally:
             writer.close()

@@ -270,7 +270,7 @@ class ReadRights:
         files = Files(self._directories.cib)
         try:
             content, entry = files.read("cib.xml"), Journal(files).newest()
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return []
         return [each for each in (content, entry.content() if entry is not None else None) if each]
 

@@ -48,7 +48,7 @@ def read(token: str, key: bytes, now: int) -> LoginSession | None:
     try:
         data = base64.urlsafe_b64decode(content + "=" * (-len(content) % 4))
         session = msgspec.msgpack.decode(data, type=LoginSession)
-    except (binascii.Error, msgspec.DecodeError):
+    except binascii.Error, msgspec.DecodeError:
         return None
     return session if session.signed <= session.ends and now < session.ends else None
 

@@ -79,7 +79,7 @@ def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
         before = backend.document.version
         try:
             change(backend)
-        except (Failure, LanguageError):
+        except Failure, LanguageError:
             return False
         return backend.document.version != before
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Hashable
 from datetime import tzinfo
 from functools import partial
-from typing import Generic, TypeVar, cast
+from typing import cast
 from urllib.parse import urlencode
 
 import msgspec
@@ -27,7 +27,6 @@ from manage.frontend.page_render_thread import PageThread
 from manage.history.log_locations import HistorySource
 from pengine.local_timezone import process_zone
 
-Part = TypeVar("Part")
 HERE = "here"
 """The query parameter with which one console requests only another's local data."""
 SILENT_S = 20.0
@@ -70,7 +69,7 @@ def history_scope(visitor: RequestContext) -> HistoryScope:
     )  # fmt: skip
 
 
-class NodeParts(Struct, Generic[Part], frozen=True):
+class NodeParts[Part](Struct, frozen=True):
     """The result of a history query: the answer of each node that responded, and a list of the nodes that did not."""
 
     parts: list[Part]
@@ -120,7 +119,7 @@ class ClusterHistory:
             self._report, self._end = (source, shelves), end_of(shelves) + 1
         return self._report[1]
 
-    async def ask(
+    async def ask[Part](
         self, request: Request, place: HistoryScope, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
     ) -> NodeParts[Part]:
         """Run a history query on all nodes and collect the results. Raises Failure.
@@ -143,7 +142,7 @@ class ClusterHistory:
             [*here.missing, *(one for each in there for one in each.missing)],
         )
 
-    async def ask_one(
+    async def ask_one[Part](
         self,
         request: Request,
         place: HistoryScope,
@@ -162,7 +161,7 @@ class ClusterHistory:
             raise Failure(exit_codes.NO_SUCH, f"no history is available for node '{node}'{near}")
         return _decoded(node, await ask(node, path), kind)
 
-    async def _own(
+    async def _own[Part](
         self, path: str, shelves: list[NodeArchive], own: Callable[[NodeArchive], Part], missing: list[Missing]
     ) -> NodeParts[Part]:
         def read() -> NodeParts[Part]:
@@ -176,7 +175,7 @@ class ClusterHistory:
 
         return await self.reader.run(lambda: self._resting.get(path, read))
 
-    async def _other(
+    async def _other[Part](
         self, visitor: RequestContext, node: str, path: str, kind: type[Part], *, is_there: bool
     ) -> NodeParts[Part]:
         """Query another node's console, and return its result or the reason for the failure."""
@@ -194,7 +193,7 @@ class ClusterHistory:
         return NodeParts([found], [])
 
 
-def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:
+def _decoded[Part](node: str, answer: bytes, kind: type[Part]) -> Part:
     try:
         return from_json(answer, kind)
     except msgspec.MsgspecError as error:
@@ -210,7 +209,6 @@ def path_here(path: str, **given: object) -> str:
 # Expensive results are cached, because live pages request them again after every cluster change.
 
 
-Value = TypeVar("Value")
 RESTS = 10
 """The cache lifetime of a result, as a multiple of the CPU time needed to compute it."""
 LONG_S = 0.1
@@ -232,7 +230,7 @@ class AnswerCache:
         self._clock, self._busy = clock, busy
         self._known: dict[Hashable, tuple[float, object]] = {}
 
-    def get(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
+    def get[Value](self, name: Hashable, find_out: Callable[[], Value]) -> Value:
         """Return the cached value for `name`, or compute it with `find_out` if it is missing or expired."""
         until, known = self._known.get(name, (0.0, None))
         if self._clock() < until:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import wraps
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from starlette.requests import Request
@@ -34,7 +34,6 @@ from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 from manage.language.parsed_objects import AgentSpec
 
-Result = TypeVar("Result")
 STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 """HTTP statuses by exit code. Other errors map to 422."""
 PLACE = "/drafts"
@@ -75,7 +74,7 @@ class DraftContext:
 
         return Route(address, answer, methods=methods or ["GET"])
 
-    async def run(self, request: Request, work: Callable[[Snapshot], Result]) -> Result:
+    async def run[Result](self, request: Request, work: Callable[[Snapshot], Result]) -> Result:
         """Call `work` in the page rendering thread, passing it the cluster state that the user may see."""
         return await self.engine.run(lambda: work(snapshot_for(request)))
 

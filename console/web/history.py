@@ -187,7 +187,7 @@ class HistoryQueries:
                 )
                 found = await asyncio.wait_for(reading, MAKERS_S)
                 self._made = ConfigurationVersion.parse(found[0].version) if found else in_force, found
-        except (Failure, TimeoutError):
+        except Failure, TimeoutError:
             return {}
         return introducing_versions(deeds, self._made[1]) if self._made[0] == in_force else {}
 

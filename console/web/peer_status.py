@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import TypeVar
 
 import msgspec
 from starlette.exceptions import HTTPException
@@ -27,9 +26,6 @@ FRESH_S = 12
 """The age beyond which another node's status is also considered stale."""
 _KEPT_S = 3.0
 """How long a response is shared between a user's tabs, which each poll on every tick."""
-
-
-Answer = TypeVar("Answer")
 
 
 class _Nodes(msgspec.Struct):
@@ -110,7 +106,7 @@ class PeerStatusRoutes:
         )  # fmt: skip
 
 
-async def _answer(visitor: RequestContext, node: str, path: str, kind: type[Answer]) -> Answer | str:
+async def _answer[Answer](visitor: RequestContext, node: str, path: str, kind: type[Answer]) -> Answer | str:
     """Query a node's API, and return the decoded response or an error message."""
     assert visitor.ask is not None
     try:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TypeVar
 from urllib.parse import parse_qsl
 
 import msgspec
@@ -12,7 +11,6 @@ from starlette.requests import Request
 
 from ipc.transport.safe_decoding import from_json
 
-Body = TypeVar("Body")
 READ_S = 10.0
 FORM_BYTES_MAX = 64 << 10
 
@@ -31,7 +29,7 @@ async def body_of(request: Request, most: int) -> bytes:
     return bytes(found)
 
 
-def decode_json(body: bytes | str, kind: type[Body]) -> Body:
+def decode_json[Body](body: bytes | str, kind: type[Body]) -> Body:
     """Decode a JSON request body. Raises HTTPException."""
     try:
         return from_json(body, kind)

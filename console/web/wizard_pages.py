@@ -178,7 +178,7 @@ class WizardPages:
             copy = WorkingCopy(self._copy(request, snapshot, given.get("draft", "")).cib, with_status=False)
             try:
                 place(copy)
-            except (Failure, LanguageError):
+            except Failure, LanguageError:
                 return {}  # The form reports the error.
             return {f"{secret.resource}/{secret.name}": value for secret, value in extract_secrets(copy).items()}
 

@@ -34,7 +34,7 @@ def unapplied_edit(directories: NodeDirectories) -> str:
         document = Document.from_bytes((directories.cib / "cib.xml").read_bytes())
         record = import_record(document)
         is_edited = record.file != file_digest(lines) if record.file else _is_newer_than_cib(path, directories.cib)
-    except (OSError, CibError):
+    except OSError, CibError:
         return ""
     if not is_edited or is_untouched(document):
         return ""

@@ -277,7 +277,7 @@ class Persistence:
             if (self._directory / kept.name).stat().st_size > _EMPTY_BYTES_MAX:
                 return False
             return is_unconfigured(Document.from_bytes(self._store.read_kept(kept.name) or b""))
-        except (OSError, CibError):
+        except OSError, CibError:
             return False
 
 
@@ -339,7 +339,7 @@ class SecretScrubber:
         is_packed = path.suffix == ".bz2"
         try:
             document = bz2.decompress(data) if is_packed else data
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return  # A crash may have truncated the file.
         cleaned = redact_secrets(document, self._pairs)
         if cleaned == document:

@@ -41,7 +41,7 @@ class ValidationThread:
         """Cancel the queued jobs without waiting for the running one."""
         self._thread.shutdown(wait=False, cancel_futures=True)
 
-    def _done(self, done: "asyncio.Future[BackgroundResult]") -> None:
+    def _done(self, done: asyncio.Future[BackgroundResult]) -> None:
         if done.cancelled():
             return
         error = done.exception()

@@ -263,7 +263,7 @@ class ControllerDaemon:
             gone=self._executor_ended,
         )
 
-    async def serve(self, heartbeat: HeartbeatClient, said: "HeartbeatMessages", welcome: Welcome) -> int:
+    async def serve(self, heartbeat: HeartbeatClient, said: HeartbeatMessages, welcome: Welcome) -> int:
         """Run until the controller stops, and return the exit code."""
         self._heartbeat = heartbeat
         self._pump.start()
@@ -319,7 +319,7 @@ class ControllerDaemon:
 
     # Events
 
-    async def _listen_to_heartbeat(self, said: "HeartbeatMessages") -> None:
+    async def _listen_to_heartbeat(self, said: HeartbeatMessages) -> None:
         async for message in said:
             if isinstance(message, SettingsChanged):
                 self._pump.watch_for_pauses(message.settings.deadtime_ms)

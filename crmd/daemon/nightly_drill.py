@@ -87,7 +87,7 @@ class NightlyDrill:
         try:
             hour, minute = EffectiveOptions(cluster_options(self._now()[1]).values).text("drill-time").split(":")
             at = now.replace(hour=int(hour), minute=int(minute), second=0, microsecond=0)
-        except (ValueError, OverflowError):  # drill-time=never
+        except ValueError, OverflowError:  # drill-time=never
             return None
         at -= timedelta(days=at > now)
         last = newest_drill([self._last], int(now.timestamp()))

@@ -2,19 +2,14 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Generic, Protocol, TypeVar
-
-Out = TypeVar("Out", contravariant=True)
-In = TypeVar("In", covariant=True)
-Outgoing = TypeVar("Outgoing")
-Incoming = TypeVar("Incoming")
+from typing import Protocol
 
 FIRST_PAUSE_S = 0.02
 LONGEST_PAUSE_S = 0.5
 """The maximum delay between connection attempts. It is short because recovery waits for the restarted daemon."""
 
 
-class Peer(Protocol[Out, In]):
+class Peer[Out, In](Protocol):
     """The interface of a connection to another daemon."""
 
     def send(self, message: Out, /) -> None:
@@ -27,7 +22,7 @@ class Peer(Protocol[Out, In]):
         """Close the connection."""
 
 
-class ReconnectingClient(Generic[Outgoing, Incoming]):
+class ReconnectingClient[Outgoing, Incoming]:
     """Maintains the controller's connection to another local daemon, and reconnects when it is lost.
 
     Messages sent while disconnected are dropped, so the controller must repeat its requests after a reconnection. For

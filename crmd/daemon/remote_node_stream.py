@@ -9,14 +9,12 @@ import ssl
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 import msgspec
 
 from ipc.size_limits import MIB
 from ipc.transport.framing import FrameReader, FrameTooLarge, encode_frame
-
-Incoming = TypeVar("Incoming")
 
 UNSENT_BYTES_MAX = 256 * MIB
 """The connection is dropped if the peer leaves more than this many bytes unread."""
@@ -34,7 +32,7 @@ _OUTSIDE_VALIDITY = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
 
 
-class LinkStream(asyncio.Protocol, Generic[Incoming]):
+class LinkStream[Incoming](asyncio.Protocol):
     """One end of a message stream between a member and a remote node.
 
     Callbacks run only between `begin` and `close`, and `ended` is called at most once.

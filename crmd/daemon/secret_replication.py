@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import count
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -36,7 +35,6 @@ CHECK_S = 2.0
 """The interval at which a node that uses secrets checks for operations that lacked a secret."""
 RETRY_S_MAX = 60.0
 _JOIN_WAIT_S, _JOIN_POLL_S = 5.0, 0.05
-_T = TypeVar("_T")
 
 
 class SecretReplication:
@@ -326,7 +324,7 @@ class SecretReplication:
         finally:
             del self._replies[number]
 
-    async def _on_disk(self, work: Callable[[], _T]) -> _T:
+    async def _on_disk[T](self, work: Callable[[], T]) -> T:
         try:
             async with asyncio.timeout(REPLY_S):
                 return await self._thread.do(work)

@@ -6,9 +6,6 @@ from collections import deque
 from collections.abc import Callable
 from queue import SimpleQueue
 from threading import Thread
-from typing import TypeVar
-
-_Result = TypeVar("_Result")
 
 
 class WorkerThread:
@@ -28,8 +25,8 @@ class WorkerThread:
         self._loop.add_reader(self._bell, self._deliver_results)
         Thread(target=self._run, name=name, daemon=True).start()
 
-    def put(
-        self, work: Callable[[], _Result], ended: Callable[[_Result], None], broken: Callable[[BaseException], None]
+    def put[Result](
+        self, work: Callable[[], Result], ended: Callable[[Result], None], broken: Callable[[BaseException], None]
     ) -> None:
         """Queue a job. The event loop then calls `ended` with its result or `broken` with its exception."""
 
@@ -43,11 +40,11 @@ class WorkerThread:
 
         self._work.put(carry_out)
 
-    async def do(self, work: Callable[[], _Result]) -> _Result:
+    async def do[Result](self, work: Callable[[], Result]) -> Result:
         """Queue a job and wait for its result."""
-        done: asyncio.Future[_Result] = self._loop.create_future()
+        done: asyncio.Future[Result] = self._loop.create_future()
 
-        def ended(result: _Result) -> None:
+        def ended(result: Result) -> None:
             if not done.cancelled():
                 done.set_result(result)
 

@@ -61,7 +61,7 @@ def decode_drill_result(data: bytes) -> Drilled | None:
     """Decode a drill result. Return None for other data, such as a damaged file."""
     try:
         return msgspec.json.decode(data, type=Drilled)
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         return None
 
 

@@ -56,7 +56,7 @@ class IncidentFiles:
         path = self._directory / OPEN
         try:
             return from_json(path.read_bytes(), UnfinishedIncidents), int(path.stat().st_mtime * 1000)
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None, 0
 
     def keep(self, ended: Sequence[bytes], unfinished: bytes | None) -> None:
@@ -79,7 +79,7 @@ class IncidentFiles:
         """Return the saved operation timings, or None if they are missing or unreadable."""
         try:
             return from_json((self._directory / STARTS).read_bytes(), Starts)
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None
 
     def keep_starts(self, starts: Starts) -> None:

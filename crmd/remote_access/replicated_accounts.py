@@ -93,7 +93,7 @@ class ReplicatedAccounts:
     def _installed(self) -> dict[str, int]:
         try:
             return msgspec.json.decode((self._secrets / _INSTALLED).read_bytes(), type=dict[str, int])
-        except (FileNotFoundError, msgspec.DecodeError):
+        except FileNotFoundError, msgspec.DecodeError:
             return {}
 
     def _users_text(self) -> str:

@@ -152,7 +152,7 @@ async def hand_over(outside: Streams, known: Authenticated, address: str, contro
         if isinstance(answer, Failed):
             return  # The user has too many connections.
         await _first_of(_pass_requests(outside, inside), _pass_answers(inside, outside))
-    except (OSError, EOFError):
+    except OSError, EOFError:
         pass  # One side has closed, so close the other.
     finally:
         inside.writer.close()

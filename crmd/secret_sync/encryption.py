@@ -38,7 +38,7 @@ class SecretCipher:
             return (
                 msgspec.msgpack.decode(self._pair.open(envelope.box), type=list[SecretRecord]) if envelope.box else []
             )
-        except (ValueError, msgspec.DecodeError):
+        except ValueError, msgspec.DecodeError:
             raise TransferError("the secrets cannot be decrypted, probably because a controller restarted") from None
 
 

@@ -113,7 +113,7 @@ def _versioned(content: bytes, files: StoredFiles) -> SecretRecord | None:
     first, _, second = content.partition(b"\n")
     try:
         version, details = int(first), msgspec.json.decode(second, type=VersionFile)
-    except (ValueError, RecursionError, msgspec.DecodeError):
+    except ValueError, RecursionError, msgspec.DecodeError:
         return None
     if not UNVERSIONED < version < _VERSION_MAX:
         return None

@@ -39,7 +39,7 @@ class LocalSecrets:
         try:
             with exclusive_lock(self._durable):
                 return _read(self._durable)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return {}
 
     def usable(self) -> Records:

@@ -530,7 +530,7 @@ def _compiles(expression: str) -> bool:
     """
     try:
         finder(expression)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return False
     return True
 

@@ -62,7 +62,7 @@ class ToolConnection(unix_sockets.Connection):
         """Read `length` bytes, or return None if the client has disconnected."""
         try:
             return await self._reader.readexactly(length)
-        except (ConnectionError, asyncio.IncompleteReadError):
+        except ConnectionError, asyncio.IncompleteReadError:
             return None
 
     def abort(self) -> None:

@@ -81,7 +81,7 @@ def _aligned(block: str) -> Iterator[str]:
     rows = [line.split("\t") for line in block.split("\n")]
     columns = zip_longest(*(row[:-1] for row in rows), fillvalue="")
     widths = [max((len(cell) for cell in column if len(cell) <= _ALIGNED_MAX), default=0) for column in columns]
-    return (" ".join([*map(str.ljust, row[:-1], widths), row[-1]]) for row in rows)
+    return (" ".join([*map(str.ljust, row[:-1], widths, strict=False), row[-1]]) for row in rows)
 
 
 def highlighted(line: Span) -> Line:

@@ -174,7 +174,7 @@ class TableView(View):
         widths = self._fitted_widths(width - 1)
 
         def cells(texts: list[str]) -> list[str]:
-            first, *others = map(padded, texts, widths)
+            first, *others = map(padded, texts, widths, strict=False)
             return [first, *(" " * _GAP + each for each in others)]
 
         self._top = min(max(self._top, self._cursor - height + 2), self._cursor)
@@ -185,7 +185,7 @@ class TableView(View):
                 lines.append([Span(padded(">" + "".join(texts), width), SELECTED)])
             else:
                 texts[-1] = texts[-1].rstrip()
-                lines.append([Span(" "), *map(Span, texts, (cell.style for cell in row.cells))])
+                lines.append([Span(" "), *map(Span, texts, (cell.style for cell in row.cells), strict=False)])
         if not self.listed:
             lines.append([Span(f"   Nothing matches '{self.pattern}'." if self.pattern else f"   {self._empty}")])
         return lines

@@ -76,7 +76,7 @@ def _may_write(directory: Path) -> bool:
     for existing in (directory, *directory.parents):
         try:
             existing.stat()
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             continue
         except OSError:
             return False

@@ -56,7 +56,7 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
         (directory / _DIGEST).write_text(_digest(path.read_bytes()), encoding="ascii")
         try:
             yield str(path)
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             if said := _rescued(directory, secrets):
                 sys.stderr.write(f"\ncrm: {said}\n")
             raise

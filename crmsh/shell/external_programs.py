@@ -75,7 +75,7 @@ def page(text: str, preferred: str) -> bool:
         # Make less show colours and leave its output on the screen.
         environment = {"LESS": "FRX", **os.environ}
         done = subprocess.run(shlex.split(program), input=text.encode(), env=environment, check=False)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return done.returncode == 0
 

@@ -149,7 +149,7 @@ def _configured_names(history: HistoryBrowser) -> tuple[list[str], list[str]]:
     for path in (node.cib for node in history.source.nodes if node.cib):
         try:
             copy = read_copy(FileBackend(str(path)))
-        except (Failure, CibError):
+        except Failure, CibError:
             continue
         return sorted(copy.all_node_names()), copy.names(*RESOURCES)
     return [], []

@@ -55,7 +55,7 @@ def _is_running(note: Path, files: tuple[str, str]) -> bool:
         with note.open("rb") as file:
             process = int(file.read(32))
         line = Path(f"/proc/{process}/cmdline").read_bytes()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     if b"crm_mon" not in line:
         return False

@@ -22,7 +22,7 @@ def ask_heartbeat(refused: int) -> Status | None:
         with BlockingConnection(NodeDirectories.from_environment().heartbeat_socket, timeout_s=ASK_S_MAX) as connection:
             connection.send(msgspec.msgpack.encode(StatusQuery()))
             answer = msgspec.msgpack.decode(connection.receive(), type=Status | NotPermitted)
-    except (DaemonUnreachable, TimeoutError):
+    except DaemonUnreachable, TimeoutError:
         return None
     if isinstance(answer, NotPermitted):
         raise Failure(refused, answer.text)

@@ -5,17 +5,14 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 
-Query = TypeVar("Query")
 
-
-def read_query(kind: type[Query], name: str) -> Query:
+def read_query[Query](kind: type[Query], name: str) -> Query:
     """Decode the query on standard input, or exit with an error message that calls it `name`."""
     try:
         return from_json(sys.stdin.buffer.read(), kind)
@@ -23,7 +20,7 @@ def read_query(kind: type[Query], name: str) -> Query:
         sys.exit(f"invalid {name}: {error}")
 
 
-def answer_query(kind: type[Query], name: str, answer: Callable[[Query], object]) -> None:
+def answer_query[Query](kind: type[Query], name: str, answer: Callable[[Query], object]) -> None:
     """Read a query with `read_query`, and write the result of `answer` to standard output."""
     sys.stdout.buffer.write(msgspec.json.encode(answer(read_query(kind, name))))
 

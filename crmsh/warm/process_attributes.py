@@ -65,7 +65,7 @@ class ProcessAttributes:
         """
         try:
             self._adopt(pid)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             raise IncompatibleCaller from None
 
     def _adopt(self, pid: int) -> None:

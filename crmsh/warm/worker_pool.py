@@ -78,7 +78,7 @@ def _wait(listener: socket.socket, carry_out: CallHandler, end: int, taker: int)
                 continue  # another worker accepted the connection
             carry_out(connection, lambda: os.write(taker, own))
             connection.close()
-    except (KeyboardInterrupt, OSError):
+    except KeyboardInterrupt, OSError:
         pass  # the launcher has exited or is exiting
     finally:
         os._exit(0)  # never run the parent's cleanup code

@@ -52,9 +52,9 @@ class Section:
     line: int
     end: int = 0
     entries: list[Entry] = field(default_factory=list)
-    sections: list["Section"] = field(default_factory=list)
+    sections: list[Section] = field(default_factory=list)
 
-    def below(self, path: str) -> list["Section"]:
+    def below(self, path: str) -> list[Section]:
         """Return all subsections that match a dotted path, such as `nodelist.node`, in file order."""
         found = [self]
         for name in filter(None, path.split(".")):

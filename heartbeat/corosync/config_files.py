@@ -54,7 +54,7 @@ def listed_nodes() -> list[ListedNode]:
     """Return the nodes in corosync.conf, or an empty list if the file is missing or invalid."""
     try:
         return listed(parse(read_conf(CONF)))
-    except (OSError, BadConf):
+    except OSError, BadConf:
         return []
 
 
@@ -95,7 +95,7 @@ def _test_run(conf: bytes) -> list[str]:
     return list(dict.fromkeys(said)) or [f"'corosync -t' exited with status {done.code}"]
 
 
-def replace_files(change: PutRingFiles, node: str, lock: "WrappingKeyPair", *, trial: bool) -> tuple[str, ...]:
+def replace_files(change: PutRingFiles, node: str, lock: WrappingKeyPair, *, trial: bool) -> tuple[str, ...]:
     """Replace this node's corosync.conf and Corosync key file, and return any errors.
 
     With `trial`, only validate the change. Reloading Corosync is a separate step.

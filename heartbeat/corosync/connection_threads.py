@@ -132,7 +132,7 @@ class GroupHandle(_Worker):
         owner: Owner,
         delivered: Callable[[Process, bytes], None],
         changed: Callable[[GroupChanged | RingChanged], None],
-        before: "GroupHandle | None" = None,
+        before: GroupHandle | None = None,
     ) -> None:
         """Create the thread that connects to the Corosync process group `name`.
 

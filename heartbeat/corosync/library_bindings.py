@@ -18,12 +18,11 @@ from concurrent.futures import Future
 from ctypes import CFUNCTYPE, POINTER, Structure, byref, c_char, c_int, c_size_t, c_uint8, c_uint32, c_uint64, c_void_p
 from dataclasses import dataclass
 from enum import IntEnum, IntFlag
-from typing import ClassVar, Literal, Self, TypeVar
+from typing import ClassVar, Literal, Self
 
 from heartbeat.corosync.events import Departure, GroupChanged, RingChanged
 from heartbeat.corosync.messages import Process, RingId
 
-Answer = TypeVar("Answer")
 Value = int | float | str | bytes
 
 ANSWER_S = 20.0
@@ -61,7 +60,7 @@ class NotRunning(CorosyncError):
     """Corosync is not running, or has exited."""
 
 
-def call_with_timeout(ask: Callable[[], Answer], seconds: float = ANSWER_S) -> Answer:
+def call_with_timeout[Answer](ask: Callable[[], Answer], seconds: float = ANSWER_S) -> Answer:
     """Call `ask` in a thread and return its result. On timeout, abandon the thread and raise CorosyncError."""
     answer: Future[Answer] = Future()
 

@@ -174,7 +174,7 @@ class DatagramOpener:
             raise kind(f"duplicate or outdated packet from {member.name}")
         return OpenedDatagram(member, datagram.payload, repeated=not known.overall.accept(datagram.sequence))
 
-    def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
+    def _admit(self, known: _Sender | None, member: Member, salt: bytes, number: int, seal: Seal) -> _Sender:
         """Start tracking a peer's key and sequence numbers.
 
         This is called for the first valid datagram after the peer has restarted or changed its key.
@@ -207,7 +207,7 @@ class _Sender:
     def matches(self, member: Member, salt: bytes, number: int) -> bool:
         return member == self.member and salt == self.salt and number == self.number
 
-    def window(self, link: str) -> "ReplayWindow":
+    def window(self, link: str) -> ReplayWindow:
         if link not in self._links:
             self._links[link] = ReplayWindow()
         return self._links[link]
@@ -251,7 +251,7 @@ def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
         magic, number, length = _PREFIX.unpack_from(data)
         name = data[_PREFIX.size : _PREFIX.size + length].decode("utf-8")
         generation, salt, sequence = _INCARNATION.unpack_from(data, _PREFIX.size + length)
-    except (struct.error, UnicodeDecodeError):
+    except struct.error, UnicodeDecodeError:
         raise DatagramRefused("not a Pacekeeper datagram") from None
     if magic not in (_MAGIC, _CONFIDENTIAL_MAGIC) or not name or len(data) > DATAGRAM_BYTES_MAX:
         raise DatagramRefused("not a Pacekeeper datagram")

@@ -47,7 +47,7 @@ class WrappingKeyPair:
         try:
             shared = self._private.exchange(X25519PublicKey.from_public_bytes(public))
             return AESGCM(_box_key(shared, public, self._public)).decrypt(_NONCE, sealed, None)
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             raise BadBox(
                 "cannot decrypt the new key: this node has restarted since the key was encrypted for it"
             ) from None

@@ -96,7 +96,7 @@ class _GcmSeal:
     def open(self, sequence: int, header: bytes, sealed: bytes) -> bytes:
         try:
             return self._cipher.decrypt(bytes(4) + _SEQUENCE.pack(sequence), sealed, header)
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             raise BadSeal("wrong authentication tag") from None
 
 

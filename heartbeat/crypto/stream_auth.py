@@ -69,7 +69,7 @@ class StreamHandshake:
         self.peer = peer
         return self._seals[0].seal(0, b"", b"")
 
-    def verify_proof(self, data: bytes) -> "StreamSeals":
+    def verify_proof(self, data: bytes) -> StreamSeals:
         """Verify the peer's first authenticated frame, completing the handshake. Raises HandshakeFailed."""
         assert self._seals is not None, "the hello comes first"
         try:
@@ -111,7 +111,7 @@ def _decode_hello(data: bytes) -> tuple[int, Member, Engine]:
     try:
         magic, number, generation, _nonce, length = _HELLO.unpack_from(data)
         name = data[_HELLO.size :].decode("utf-8")
-    except (struct.error, UnicodeDecodeError):
+    except struct.error, UnicodeDecodeError:
         raise HandshakeFailed("the peer does not use the Pacekeeper protocol") from None
     engine = next((engine for engine, own in _MAGICS.items() if own == magic), None)
     if engine is None or len(data) - _HELLO.size != length or not name:

@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -74,9 +74,6 @@ from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
 
-OwnEvent = TypeVar("OwnEvent")
-OwnEffect = TypeVar("OwnEffect")
-
 EVENTS_PER_TURN = 64
 CRASH_PLAN_REFRESH_MS = 500
 """The interval between updates of the crash announcer's plan. A short deadtime reduces it."""
@@ -104,7 +101,7 @@ class LocalNode:
     """Whether this is the machine's own node, not one named by `--node`. Only then may it reboot the machine."""
 
 
-class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
+class BaseDaemon[OwnEvent, OwnEffect](ABC):
     """The base class of the heartbeat daemon. Subclasses implement communication for one cluster stack."""
 
     PAUSE_ADVICE: ClassVar[str]
@@ -206,7 +203,7 @@ class BaseDaemon(ABC, Generic[OwnEvent, OwnEffect]):
     def _check_links(self, now: Milliseconds) -> None:
         """Check the network links and the TCP connections to peers. Called several times per deadtime."""
 
-    def _before_timer(self, name: str) -> None:
+    def _before_timer(self, name: str) -> None:  # noqa: B027 - optional for subclasses
         """Queue any events that must be handled before the named timer fires."""
 
     @abstractmethod

@@ -196,7 +196,7 @@ class CorosyncDaemon(BaseDaemon[CorosyncEvent, GroupEffect]):
         """
         try:
             beat = from_msgpack(self._keys.opener.open(data, "heartbeat").payload, Heartbeat)
-        except (DatagramRefused, msgspec.MsgspecError):
+        except DatagramRefused, msgspec.MsgspecError:
             return None
         self._met_other_engine(
             beat.sender.name, "heartbeat", (canonical_address(source[0]), source[1]), gives_way=beat.quorate

@@ -123,7 +123,7 @@ class CrashAnnouncerProcess:
             try:
                 connection.send(DISMISSAL)
                 process.wait(END_S_MAX)
-            except (OSError, subprocess.TimeoutExpired):
+            except OSError, subprocess.TimeoutExpired:
                 process.kill()
                 process.wait()
 

@@ -45,7 +45,7 @@ def load_plan(run: Path) -> SavedPlan | None:
         return from_msgpack((run / _NAME).read_bytes(), SavedPlan)
     except FileNotFoundError:
         return None
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         return SavedPlan(
             CrashAnnouncementPlan(local_node_name(), (), (), (), (), None), dict(os.environb), on_corosync=False
         )

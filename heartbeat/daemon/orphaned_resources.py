@@ -61,7 +61,7 @@ class OrphanedResources:
             return bool(msgspec.msgpack.decode(content, type=tuple[str, ...]))
         except FileNotFoundError:
             return False
-        except (OSError, ValueError, msgspec.MsgspecError):
+        except OSError, ValueError, msgspec.MsgspecError:
             return True
 
     def _start_executor(self) -> None:

@@ -215,5 +215,5 @@ def load_reset_promise(run: Path) -> int | None:
     try:
         boot, _, time = (run / _FILE).read_text(encoding="ascii").partition(" ")
         return int(time) if boot == _BOOT.read_text(encoding="ascii").strip() else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None

@@ -238,7 +238,7 @@ class UdpLink(msgspec.Struct, eq=False):
         for count in range(_RECEIVE_AT_ONCE):
             try:
                 data, source = sock.recvfrom(_RECEIVE_BYTES)
-            except (BlockingIOError, InterruptedError):
+            except BlockingIOError, InterruptedError:
                 return count
             except OSError:
                 continue  # an ICMP error from an earlier send to a peer that is not running

@@ -249,7 +249,7 @@ class StreamHub:
         """The handshake timeout in seconds."""
         return HANDSHAKE_S_MAX * (1 + max((len(link.heard) for link in self.links), default=0) // 20)
 
-    def established(self, end: "StreamEnd", peer: Member) -> None:
+    def established(self, end: StreamEnd, peer: Member) -> None:
         """Register an authenticated TCP connection, and make it available for delivering messages to that peer."""
         self._unproven.discard(end)
         self._numbers += 1
@@ -262,12 +262,12 @@ class StreamHub:
         if end.udp is not None and peer.name in end.udp.narrow:
             self.close_too_large()  # an MTU black hole may have been found during the handshake
 
-    def received(self, end: "StreamEnd", segment: Segment) -> None:
+    def received(self, end: StreamEnd, segment: Segment) -> None:
         """Pass a message segment from a TCP connection to the session layer, which provides reliable delivery."""
         if end.peer is not None and self._ends.get(end.number) is end:
             self._give(SegmentReceived(end.peer, end.number, segment))
 
-    def ended(self, end: "StreamEnd") -> None:
+    def ended(self, end: StreamEnd) -> None:
         """Unregister a closed TCP connection and notify the session layer, which provides reliable delivery."""
         self._unproven.discard(end)
         if self._ends.get(end.number) is end and end.peer is not None:
@@ -296,7 +296,7 @@ class StreamHub:
             return None
         return StreamHandshake(self._keys, self._me, self._random_bytes(NONCE_BYTES), expected, self._engine)
 
-    def _accepted(self) -> "StreamEnd":
+    def _accepted(self) -> StreamEnd:
         handshake = self._handshake(None) if len(self._unproven) < UNPROVEN_MAX else None
         end = StreamEnd(self, handshake, None, self.user_timeout_ms)
         if handshake is not None:
@@ -316,7 +316,7 @@ class StreamHub:
                 segment = path.passes - ip_header_bytes(heard.address) - TCP_HEADER_BYTES
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)
             is_bound = await self.connect_socket(sock, link, heard.address, self.handshake_s)
-        except (OSError, TimeoutError, asyncio.CancelledError):
+        except OSError, TimeoutError, asyncio.CancelledError:
             sock.close()  # a later datagram from the peer triggers a retry
             return
         end = StreamEnd(self, handshake, link, self.user_timeout_ms)

@@ -122,7 +122,7 @@ def query(word: str) -> RunningConsole:
                 return msgspec.json.decode(answer.readline(), type=RunningConsole)
         except PermissionError:
             raise ProcedureError("only root can query the console service", rc=exit_codes.NO_PERMISSION) from None
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             text = "the console is not running on this node: run 'crm console enable' to start it"
             raise ProcedureError(text, rc=exit_codes.NOT_RUNNING) from None
 

@@ -267,7 +267,7 @@ def read_rollback_state(directories: NodeDirectories) -> RollbackState:
     """Read the saved rollback state. Raises Failure if this node was not migrated from Pacemaker."""
     try:
         return msgspec.json.decode((directories.state / FROM_PACEMAKER).read_bytes(), type=RollbackState)
-    except (OSError, msgspec.MsgspecError):
+    except OSError, msgspec.MsgspecError:
         text = "cannot roll back: this node was not migrated from Corosync and Pacemaker"
         raise Failure(exit_codes.CONFIG, text) from None
 

@@ -32,7 +32,7 @@ def about_port(node: str, address: MachineAddress) -> Finding | None:
             ),
             node=node,
         )
-    except (socket.gaierror, UnicodeError, OverflowError):
+    except socket.gaierror, UnicodeError, OverflowError:
         return None  # the failed connection already reports an unusable address
     except OSError:
         if _answers_ping(address.host):

@@ -112,7 +112,7 @@ def _is_followed(node: Unit, ordered_by: int) -> bool:
 def _ordered_by() -> int:
     try:
         return int(_ORDERED_BY.read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 

@@ -11,7 +11,6 @@ import select
 import socket
 import ssl
 from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 
@@ -26,7 +25,6 @@ from manage.certificates import issue, make_ca
 
 PORT_DEFAULT = 9899
 CONNECT_S, ANSWER_S = 10.0, 60.0
-Answer = TypeVar("Answer")
 _encode = msgspec.msgpack.Encoder().encode
 _decode_from_new: Callable[[bytes], FromNew] = msgpack_decoder(FromNew)
 _decode_from_inviting: Callable[[bytes], FromInviting] = msgpack_decoder(FromInviting)
@@ -78,7 +76,7 @@ class InviterConnection:
         self.address = on_device(address, socket.if_indextoname(of_ipv6[1])) if any(of_ipv6[1:]) else str(address)
         """The inviting node's address, including its IPv6 zone if there is one."""
 
-    def ask(self, message: FromNew, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
+    def ask[Answer](self, message: FromNew, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
         """Send a request and return the reply. Raises the same exceptions as `receive`."""
         self.send(message)
         return self.receive(kind, timeout_s)
@@ -87,7 +85,7 @@ class InviterConnection:
         """Send a message to the inviting node. Raises OSError."""
         self._frames.send(_encode(message))
 
-    def receive(self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
+    def receive[Answer](self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
         """Receive a reply of the given type. Raises `JoinRefused`, OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         answer = _decode_from_inviting(self._frames.receive())

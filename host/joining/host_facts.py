@@ -95,7 +95,7 @@ def addresses_of(name: str) -> tuple[str, ...]:
     """Resolve a host name, with IPv4 addresses first. Return an empty tuple if it does not resolve."""
     try:
         return tuple(look_up(name))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ()
 
 

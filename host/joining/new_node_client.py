@@ -205,7 +205,7 @@ def has_joined(backend: Backend, name: str) -> bool:
     """Return whether a node is both an online member and configured in the CIB."""
     try:
         return name in backend.client().state().members and name in read_copy(backend).node_names()
-    except (BackendError, ClientError):
+    except BackendError, ClientError:
         return False
 
 

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from host.joining.connection import JoinConnection
 from host.joining.inviting_node_session import NEXT_S
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running
 from host.joining.remote_node_admission import RemoteAdmission
 from ipc import exit_codes
 from ipc.tool_error import Failure
-
-_Message = TypeVar("_Message")
 
 
 class RemoteJoinSession:
@@ -33,7 +29,7 @@ class RemoteJoinSession:
         self.is_member = True
         self._visitor.answer(Joined())
 
-    def _expect(self, kind: type[_Message]) -> _Message:
+    def _expect[Message](self, kind: type[Message]) -> Message:
         heard = self._visitor.receive(NEXT_S)
         if not isinstance(heard, kind):
             raise Failure(

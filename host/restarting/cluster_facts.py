@@ -49,7 +49,7 @@ def gather(client: Client) -> ClusterFacts:
     try:
         conf = parse(config_files.read_conf(config_files.CONF))
         votes, waits = corosync_votes(conf, state.node_ids), read_quorum(conf).wait_for_all
-    except (OSError, BadConf):
+    except OSError, BadConf:
         return replace(facts, voters=names, wait_for_all=True)
     if any(ring.device != "votes" for ring in rings_in(trials).values()):
         votes = votes.without_device(names)

@@ -59,7 +59,7 @@ def _require_ssh_to_members(context: ProcedureContext, nodes: list[str]) -> None
         return
     try:
         members = context.backend.client().state().members
-    except (BackendError, ClientError):
+    except BackendError, ClientError:
         return  # A stopped node does not know the membership.
     logins = run_on([node for node in nodes if node in members], ["true"], _LOGIN_TIMEOUT_S, by_ssh=True)
     require_success(

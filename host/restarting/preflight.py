@@ -30,7 +30,7 @@ def check(context: ProcedureContext, nodes: Sequence[str]) -> bool:
     names = [own if is_local_node(name) else name for name in nodes] or [own]
     try:
         facts = gather(context.backend.client())
-    except (BackendError, ClientError):
+    except BackendError, ClientError:
         return False
     risks = restart_risks(facts, names, with_corosync=on_corosync)
     if on_corosync and own in names:
@@ -52,7 +52,7 @@ def check_quorum_after_stop(nodes: Sequence[str]) -> None:
             if set(client.state().members) <= set(names) or not (risk := stop_risk(gather(client), names)):
                 return
             status = read_status(LiveBackend(client=client).parsed())
-    except (ClientError, BackendError):
+    except ClientError, BackendError:
         return
     primitives = (each for top in status.resources for each in top.primitives())
     if any(each.managed and each.running_on() and not each.agent.startswith("stonith:") for each in primitives):
@@ -67,7 +67,7 @@ def check_corosync_stop(nodes: Sequence[str]) -> None:
     try:
         with Client.connect() as client:  # A backend would keep its own connection, which the stop breaks.
             document = LiveBackend(client=client).parsed()
-    except (ClientError, BackendError):
+    except ClientError, BackendError:
         return
     names = {local_node_name() if is_local_node(name) else name for name in nodes or ["localhost"]}
     services = {each.get("id"): corosync_dependent_service(each) for each in document.root.iter("primitive")}

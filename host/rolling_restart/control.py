@@ -120,7 +120,7 @@ def start(backend: Backend, run: Run) -> None:
             with run_state.locked():  # The coordinator of an aborted run may still be exiting.
                 _save_as_running(backend, run, f"the rolling {run.verb} has started")
             service.start()
-        except (Failure, ClientError, OSError):
+        except Failure, ClientError, OSError:
             backend.apply(record.erase(run.key))
             raise
 

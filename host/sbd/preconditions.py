@@ -63,7 +63,7 @@ def _cluster_problem(context: ProcedureContext) -> str:
     try:
         client = context.backend.client()
         state, records = client.state(), client.fence_history()
-    except (BackendError, ClientError):
+    except BackendError, ClientError:
         return "the cluster is not running on this node"
     if offline := [name for name in voters(context.backend.parsed()) if name not in state.members]:
         return f"not all nodes are online: start {', '.join(offline)}"

@@ -179,5 +179,5 @@ def _automatic_layout(context: ProcedureContext) -> Layout | None:
     try:
         settings = read_settings(Path(SETTINGS).read_text("utf-8", "replace"))
         return _layout(context) if has_automatic_timing(settings) and context.backend.live else None
-    except (OSError, Failure):
+    except OSError, Failure:
         return None

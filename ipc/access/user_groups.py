@@ -12,7 +12,7 @@ def groups_of(user: str) -> tuple[str, ...]:
     try:
         account = pwd.getpwnam(user)
         numbers = os.getgrouplist(user, account.pw_gid)
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return ()
     return tuple(name for number in numbers if (name := group_name(number)))
 

@@ -6,14 +6,11 @@ here, so the files also show what the previous version has left running.
 
 from __future__ import annotations
 
-from typing import TypeVar
 from urllib.parse import quote
 
 import msgspec
 
 from ipc.files.node_directories import NodeDirectories
-
-T = TypeVar("T")
 
 
 class _Start(msgspec.Struct):
@@ -36,8 +33,8 @@ def running_parameters(directories: NodeDirectories, resource: str) -> dict[str,
     return saved.started.parameters if saved and saved.started and saved.started.has_run else {}
 
 
-def _read(directories: NodeDirectories, name: str, kind: type[T]) -> T | None:
+def _read[T](directories: NodeDirectories, name: str, kind: type[T]) -> T | None:
     try:
         return msgspec.msgpack.decode((directories.run / "lrmd" / name).read_bytes(), type=kind)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None

@@ -37,5 +37,5 @@ def read_limited(stream: IO[bytes], name: str, limit: int | None = None) -> byte
 def _file_size(stream: IO[bytes]) -> int:
     try:
         return os.fstat(stream.fileno()).st_size
-    except (OSError, AttributeError):  # The stream is in memory, or is an HTTP reply without a body.
+    except OSError, AttributeError:  # The stream is in memory, or is an HTTP reply without a body.
         return 0

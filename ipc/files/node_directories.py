@@ -24,7 +24,7 @@ class NodeDirectories:
     """The default directory for log files."""
 
     @classmethod
-    def from_environment(cls, environ: "os._Environ[str] | dict[str, str] | None" = None) -> "NodeDirectories":
+    def from_environment(cls, environ: os._Environ[str] | dict[str, str] | None = None) -> NodeDirectories:
         """Return the directories set in the environment, with defaults for the rest."""
         env = os.environ if environ is None else environ
         return cls(

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
-T = TypeVar("T")
 FOREVER = float("inf")
 
 
-def wait_for(condition: Callable[[], T], timeout_s: float, pause_s: float | Callable[[float], float] = 0.1) -> T:
+def wait_for[T](condition: Callable[[], T], timeout_s: float, pause_s: float | Callable[[float], float] = 0.1) -> T:
     """Call `condition` until it returns a true value, and return that value. After the timeout, return its last value.
 
     The condition is always called at least once. It is also called once after the deadline, so that a stall of this

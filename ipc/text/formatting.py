@@ -17,4 +17,4 @@ def abbreviated(items: Sequence[str], most: int, rest: str = "more") -> list[str
 def align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
     """Return one line per row, with the cells left-aligned in columns."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+    return ["  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in rows]

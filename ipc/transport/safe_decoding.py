@@ -4,15 +4,14 @@ msgspec itself raises RecursionError if an ignored field is nested about a thous
 """
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
-T = TypeVar("T")
 _TOO_DEEP = "it is nested too deeply"
 
 
-def from_json(data: bytes | str, kind: type[T]) -> T:
+def from_json[T](data: bytes | str, kind: type[T]) -> T:
     """Decode JSON into the given type. Raises DecodeError."""
     try:
         return msgspec.json.decode(data, type=kind)
@@ -20,7 +19,7 @@ def from_json(data: bytes | str, kind: type[T]) -> T:
         raise msgspec.DecodeError(_TOO_DEEP) from None
 
 
-def from_msgpack(data: bytes, kind: type[T]) -> T:
+def from_msgpack[T](data: bytes, kind: type[T]) -> T:
     """Decode MessagePack into the given type. Raises DecodeError."""
     try:
         return msgspec.msgpack.decode(data, type=kind)

@@ -81,7 +81,7 @@ class Connection:
                 if not data:
                     return None
                 self._ready = self._frames.feed(data)
-            except (ConnectionError, FrameTooLarge):
+            except ConnectionError, FrameTooLarge:
                 return None
         return self._ready.pop(0)
 

@@ -104,7 +104,7 @@ class Devices(Power):
             return
         under_way_ms = min(UNDER_WAY_MS, duration)
 
-        def agent() -> Generator[int, None, None]:
+        def agent() -> Generator[int]:
             yield duration - under_way_ms
             self._commands += 1
             world.after(under_way_ms, cut)

@@ -81,7 +81,7 @@ class Lab:
         directory: Path,
         names: Sequence[str],
         *,
-        kept: "KeptLab | None" = None,
+        kept: KeptLab | None = None,
         kind: type[Node] = Node,
         engine: Engine | None = None,
     ) -> None:
@@ -131,7 +131,7 @@ class Lab:
         """The machine that runs the simulators of `lab.testbed.bmcs`. It is off until they start."""
 
     @classmethod
-    def create(cls, names: Sequence[str], kind: type[Node] = Node, *, engine: Engine | None = None) -> "Lab":
+    def create(cls, names: Sequence[str], kind: type[Node] = Node, *, engine: Engine | None = None) -> Lab:
         """Create a lab in a new temporary directory. Raises LabError if this host cannot run one."""
         reason = available()
         if reason:
@@ -144,7 +144,7 @@ class Lab:
             raise
 
     @classmethod
-    def take_over(cls, directory: Path) -> "Lab":
+    def take_over(cls, directory: Path) -> Lab:
         """Attach to a lab that `write_kept` left running. Raises LabError if it is no longer running."""
         try:
             kept = msgspec.json.decode((directory / KEPT).read_bytes(), type=KeptLab)
@@ -197,7 +197,7 @@ class Lab:
     def __getitem__(self, name: str) -> Node:
         return self.nodes[name]
 
-    def __enter__(self) -> "Lab":
+    def __enter__(self) -> Lab:
         return self
 
     def __exit__(

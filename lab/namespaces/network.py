@@ -41,7 +41,7 @@ class Bridge:
         self._bridge = self._netlink.link_lookup(ifname=bridge)[0]
         self._netlink.link("set", index=self._bridge, state="up")
 
-    def second(self, *, create: bool) -> "Bridge":
+    def second(self, *, create: bool) -> Bridge:
         """Return a second, independent network in the same namespace."""
         return Bridge(self._holder_pid, create=create, bridge="switch1")
 

@@ -43,7 +43,7 @@ class WaitTimeout(LabError):
 class CommandFailed(LabError):
     """Raised if a checked command on a node exits with a non-zero status."""
 
-    def __init__(self, node: str, result: "subprocess.CompletedProcess[str]") -> None:
+    def __init__(self, node: str, result: subprocess.CompletedProcess[str]) -> None:
         super().__init__(
             f"{node}: {' '.join(map(str, result.args[result.args.index('--') + 1 :]))} exited with "
             f"{result.returncode}\n{result.stdout}{result.stderr}"
@@ -136,7 +136,7 @@ class Node:
         """The switch port of each interface."""
         return {INTERFACE: self._port}
 
-    def _unshare(self, plan: Path) -> "subprocess.Popen[bytes]":
+    def _unshare(self, plan: Path) -> subprocess.Popen[bytes]:
         readable, writable = os.pipe()
         lifeline = self._lifeline = Lifeline()
         with (self.directory / "console").open("ab") as console:
@@ -154,7 +154,7 @@ class Node:
             os.close(readable)
         return holder
 
-    def _start_holder(self, plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> "subprocess.Popen[bytes]":
+    def _start_holder(self, plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> subprocess.Popen[bytes]:
         """Start the process that holds the namespaces; the node's process 1 writes to `ready` when it has booted."""
         isolated = ["-I"] if sys.flags.isolated else []
         command = ["unshare", "--net", "--pid", "--mount", "--uts", "--ipc", "--fork", "--kill-child"]
@@ -169,7 +169,7 @@ class Node:
             umask=UMASK,
         )
 
-    def _wait_ready(self, holder: "subprocess.Popen[bytes]", readable: int) -> None:
+    def _wait_ready(self, holder: subprocess.Popen[bytes], readable: int) -> None:
         os.set_blocking(readable, False)
         said = bytearray()
 
@@ -309,7 +309,7 @@ class Node:
         timeout: float = HANGS_S,
         stdin: str = "",
         env: Mapping[str, str] | None = None,
-    ) -> "subprocess.CompletedProcess[str]":
+    ) -> subprocess.CompletedProcess[str]:
         """Run a command on the node. With `check`, raise CommandFailed if it exits with a non-zero status."""
         result = subprocess.run(
             self.command(argv),
@@ -325,7 +325,7 @@ class Node:
             raise CommandFailed(self.name, result)
         return result
 
-    def spawn(self, argv: Sequence[str]) -> "subprocess.Popen[str]":
+    def spawn(self, argv: Sequence[str]) -> subprocess.Popen[str]:
         """Start a command on the node with its output in pipes; the caller ends it."""
         return subprocess.Popen(
             self.command(argv),
@@ -365,14 +365,14 @@ class Node:
         try:
             with open(f"/proc/{self.pid}/mountinfo", "rb", buffering=0) as table:
                 return wanted.encode() in table.read()  # spaces within a field are escaped
-        except (OSError, LabError):
+        except OSError, LabError:
             return False
 
     def has_address(self, address: str) -> bool:
         """Whether an IPv4 address is configured on the node."""
         try:
             table = Path(f"/proc/{self.pid}/net/fib_trie").read_text()
-        except (OSError, LabError):
+        except OSError, LabError:
             return False
         lines = table.splitlines()
         return any(

@@ -3,7 +3,6 @@
 import resource
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from ipc.system import waiting
 from lab.namespaces.node import HANGS_S, WaitTimeout
@@ -12,10 +11,8 @@ POLL_CPU_SHARE = 0.05
 """The share of one CPU that a long wait may spend on its condition."""
 BACKOFF_MAX_S = 1.5
 
-T = TypeVar("T")
 
-
-def wait_for(
+def wait_for[T](
     what: str,
     condition: Callable[[], T | None],
     timeout_s: float = HANGS_S,

@@ -177,7 +177,7 @@ class Power:
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
         """Simulate a fence agent on the node `asking`, and call `done(exit_code, output)` when it finishes."""
 
-        def program() -> Generator[int, None, None]:
+        def program() -> Generator[int]:
             try:
                 result = yield from self._agent(asking, operation)
             except _AgentFailed as error:

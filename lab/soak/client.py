@@ -53,7 +53,7 @@ def missing(host: str, acknowledged: Path) -> list[int]:
             with contextlib.closing(PostgresSession(host, CHECK_S)) as connection:
                 kept = {int(row[0]) for row in connection.query("select number from rows")}
             return sorted(wanted - kept)
-        except (OSError, PostgresError):
+        except OSError, PostgresError:
             if time.monotonic() > deadline:
                 raise
             time.sleep(PAUSE_S)

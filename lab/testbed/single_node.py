@@ -47,7 +47,7 @@ class Machine:
             return
         wait_for("heartbeat runs", lambda: self.run("systemctl", "is-active", "heartbeat").returncode == 0)
 
-    def run(self, *command: str, stdin: str = "") -> "subprocess.CompletedProcess[str]":
+    def run(self, *command: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Run a command on the node without checking its exit code."""
         return self._node.run(command, check=False, stdin=stdin)
 

@@ -204,7 +204,7 @@ class SystemdNode(Node):
         super()._clear()
         wait_for(f"{self._cgroup} is empty", lambda: not self._cgroup.exists() or _remove(self._cgroup), pause_s=0.01)
 
-    def _start_holder(self, _plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> "subprocess.Popen[bytes]":
+    def _start_holder(self, _plan: Path, ready: int, lifeline: int, console: IO[bytes]) -> subprocess.Popen[bytes]:
         self._cgroup.mkdir(exist_ok=True)
         for name in ("own", "units", "mount-point"):
             (self.directory / name).mkdir(exist_ok=True)

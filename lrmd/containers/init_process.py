@@ -91,7 +91,7 @@ def load_cached(note: Path) -> ContainerInit | None:
     try:
         identity = note.read_text().strip()
         first = ContainerInit(int(identity.split()[1]))
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return None
     if first.identity == identity and first.is_alive():
         return first
@@ -109,7 +109,7 @@ def find(container: str, note: Path, environment: Mapping[str, str]) -> Containe
     pid = _query_runtime(container, environment)
     try:
         first = ContainerInit(pid) if pid else None
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     if first is None or not first.is_alive():
         return None

@@ -24,7 +24,7 @@ class ServiceCheck:
     timeout_s: int = _DEFAULT_TIMEOUT_S
 
     @classmethod
-    def from_environment(cls, environ: Mapping[str, str]) -> "ServiceCheck":
+    def from_environment(cls, environ: Mapping[str, str]) -> ServiceCheck:
         """Read the resource's parameters. Raise PageError or ValueError if one is invalid."""
         url, address, command, timeout = (
             environ.get(f"OCF_RESKEY_check_{name}", "") for name in ("url", "tcp", "command", "timeout")

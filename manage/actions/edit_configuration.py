@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from ipc import exit_codes
 from manage.actions.action_error import ActionError
@@ -12,8 +11,6 @@ from manage.cib_backend import Backend, read_cib
 from manage.configuration.merge_documents import Conflict
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import AttributeSet, Pair, Properties
-
-Result = TypeVar("Result")
 
 
 def read_copy(backend: Backend) -> WorkingCopy:
@@ -31,7 +28,7 @@ def put_property(copy: WorkingCopy, name: str, value: str) -> None:
     copy.put(Properties("property", AttributeSet("property", pairs=(Pair(name, value),))), update=True)
 
 
-def edit(
+def edit[Result](
     backend: Backend, change: Callable[[WorkingCopy], Result], force: bool = False, *, with_status: bool = True
 ) -> Result:
     """Read the configuration, modify it with the callback `change`, and commit the result atomically.

@@ -10,16 +10,13 @@ import signal
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import wraps
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from typing import Concatenate, Protocol
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.actions import cluster_lock
 from manage.actions.wait_idle import OperationFailed, PendingActions, wait_until_idle
 from manage.cib_backend import Backend
-
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
 
 
 class ProcedureContext(Protocol):
@@ -70,16 +67,16 @@ def exclusive(context: ProcedureContext, purpose: str, *, idempotent: bool = Fal
     return cluster_lock.locked(purpose, context.info, idempotent=idempotent)
 
 
-def runs_exclusively(
+def runs_exclusively[R, **P](
     purpose: str, *, idempotent: bool = False
-) -> Callable[[Callable[Concatenate[ProcedureContext, _P], _R]], Callable[Concatenate[ProcedureContext, _P], _R]]:
+) -> Callable[[Callable[Concatenate[ProcedureContext, P], R]], Callable[Concatenate[ProcedureContext, P], R]]:
     """Return a decorator that runs a whole procedure inside `exclusive`."""
 
     def decorate(
-        procedure: Callable[Concatenate[ProcedureContext, _P], _R],
-    ) -> Callable[Concatenate[ProcedureContext, _P], _R]:
+        procedure: Callable[Concatenate[ProcedureContext, P], R],
+    ) -> Callable[Concatenate[ProcedureContext, P], R]:
         @wraps(procedure)
-        def run(context: ProcedureContext, /, *args: _P.args, **kwargs: _P.kwargs) -> _R:
+        def run(context: ProcedureContext, /, *args: P.args, **kwargs: P.kwargs) -> R:
             with exclusive(context, purpose, idempotent=idempotent):
                 return procedure(context, *args, **kwargs)
 

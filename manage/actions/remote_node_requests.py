@@ -6,7 +6,6 @@ import socket
 import ssl
 import time
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 
@@ -16,8 +15,6 @@ from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, f
 from crmd.remote_messages import INSPECTION_BYTES_MAX, Inspect, Knock, Trust
 from ipc.transport.framing import FrameReader, FrameTooLarge, encode_frame
 from ipc.transport.safe_decoding import msgpack_decoder
-
-Answer = TypeVar("Answer")
 
 CONNECT_S = 10.0
 _ANSWER_BYTES_MAX = 2 * INSPECTION_BYTES_MAX
@@ -46,7 +43,7 @@ def joined_machines(document: Document) -> list[JoinedMachine]:
     ]
 
 
-def ask_machine(
+def ask_machine[Answer](
     context: ssl.SSLContext,
     machine: JoinedMachine,
     request: Knock | Trust | Inspect,

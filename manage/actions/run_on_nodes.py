@@ -10,7 +10,7 @@ import os
 import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -33,7 +33,6 @@ STEP_S = 120.0
 """The default timeout for one command of a procedure."""
 _REFUSED = 255
 """The exit status of ssh when it could not run the command."""
-T = TypeVar("T")
 PARALLEL_NODES_MAX = 16
 STDIN_BYTES_MAX = 4 << 20
 """Larger input is sent over ssh, because it would delay the cluster's own messages."""
@@ -121,7 +120,7 @@ def known_nodes(backend: Backend) -> list[str]:
     return list(voters(Document.from_bytes(data, "the CIB")))
 
 
-def map_nodes(function: Callable[[str], T], nodes: Collection[str]) -> dict[str, T]:
+def map_nodes[T](function: Callable[[str], T], nodes: Collection[str]) -> dict[str, T]:
     """Call a function for several nodes in parallel, and return each node's result in node order."""
     with ThreadPoolExecutor(PARALLEL_NODES_MAX) as pool:
         return dict(zip(nodes, pool.map(function, nodes), strict=True))

@@ -185,7 +185,7 @@ def short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
 def _query_executor(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
     try:
         return parse_metadata(executor.metadata(":".join(part for part in (standard, provider, kind) if part)))
-    except (ClientError, MalformedXml):
+    except ClientError, MalformedXml:
         return None
 
 

@@ -61,7 +61,7 @@ def _query(node: str) -> dict[str, str]:
     try:
         through_cluster(node, [sys.executable, "-I", "-m", entry_points.NODE_ADDRESSES], _QUERY_S, b"", output)
         return _describe(node, msgspec.json.decode(output.getvalue(), type=dict[str, str]))
-    except (ClusterTransportUnavailable, msgspec.DecodeError):
+    except ClusterTransportUnavailable, msgspec.DecodeError:
         return {}
 
 

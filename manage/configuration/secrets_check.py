@@ -96,7 +96,7 @@ def _is_stored(resource: str, name: str) -> bool | None:
         return None
     try:
         os.stat(secret_path(NodeDirectories.from_environment(), resource, name))
-    except (FileNotFoundError, NoSecret):
+    except FileNotFoundError, NoSecret:
         return False
     except OSError:
         return None
@@ -106,5 +106,5 @@ def _is_stored(resource: str, name: str) -> bool | None:
 def _stored_value(resource: str, name: str) -> bytes | None:
     try:
         return Path(secret_path(NodeDirectories.from_environment(), resource, name)).read_bytes()
-    except (OSError, NoSecret):
+    except OSError, NoSecret:
         return None

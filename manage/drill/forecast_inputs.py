@@ -186,7 +186,7 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
         conf = parse(config_files.read_conf(other_corosync_conf() or config_files.CONF))
         votes = corosync_votes(conf, status.node_ids)
         timeouts = read_timeouts(conf)
-    except (OSError, BadConf):
+    except OSError, BadConf:
         return evidence
     evidence = replace(
         evidence, quorum_device_ms=timeouts.device_ms, acknowledgement_age_ms=timeouts.acknowledgement_age_ms

@@ -91,7 +91,7 @@ def fencing_times(evidence: Evidence) -> dict[str, int]:
     return {each.target: (each.when - each.asked) * 1000 for each in done if 0 < each.asked <= each.when}
 
 
-def run_simulator(request: Request) -> Generator[Model | Played, None, None]:
+def run_simulator(request: Request) -> Generator[Model | Played]:
     """Start the simulator and yield its messages. Closing the generator kills the process. Raises Failure."""
     command, environment = module_command(PROGRAM)
     decoder = msgspec.json.Decoder(Answer)

@@ -8,9 +8,7 @@ import gc
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
 
-Result = TypeVar("Result")
 SLACK = 500_000
 """Garbage collection runs when the allocated blocks exceed 1.5 times the baseline plus this number."""
 
@@ -23,7 +21,7 @@ class PageThread:
         self._most = 0
         """The number of allocated blocks that triggers garbage collection, or 0 before the first measurement."""
 
-    async def run(self, work: Callable[[], Result]) -> Result:
+    async def run[Result](self, work: Callable[[], Result]) -> Result:
         """Queue a function for the thread and return its result."""
         try:
             return await asyncio.get_running_loop().run_in_executor(self._thread, work)

@@ -136,7 +136,7 @@ def _unpacked(file: IO[bytes], clock: TimestampParser, until: float, most: int) 
     while total < UNPACKED_BYTES_MAX:
         try:
             block = file.read(_BLOCK) + file.readline(_BLOCK)
-        except (OSError, EOFError, ValueError):
+        except OSError, EOFError, ValueError:
             break
         if not block:
             break

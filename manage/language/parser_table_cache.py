@@ -42,7 +42,7 @@ def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Table
                 kept: tuple[str, Tables] = marshal.loads(file.read())
             if kept[0] == grammar:
                 return kept[1]
-        except (OSError, EOFError, TypeError, ValueError, IndexError):
+        except OSError, EOFError, TypeError, ValueError, IndexError:
             pass
     tables = parser_table_generator.make_tables(grammar, starts)
     if path:

@@ -178,7 +178,7 @@ def query_postgresql(query: PostgresQuery) -> PostgresState:
     if state.role == "standby" and (state.is_stalled or not state.is_streaming):
         try:
             log = bytes.fromhex(_run(query, _LOG)).decode(errors="replace")
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return state
         return replace(state, error=last_receiver_error(log))
     return state
@@ -224,7 +224,7 @@ def _run(query: PostgresQuery, statement: str) -> str:
 def _as_user(name: str) -> list[str]:
     try:
         user = pwd.getpwnam(name)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise OSError(f"there is no user '{name}'") from None
     if user.pw_uid == 0:
         raise OSError("PostgreSQL cannot run as root")

@@ -6,7 +6,6 @@ import posixpath
 import time
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -32,7 +31,6 @@ _AT_ONCE = 4
 _PENDING = "-1"
 _ERROR_LENGTH_MAX = 300
 _QUERIED = (REDIS, *POSTGRESQL_AGENTS)
-_State = TypeVar("_State", RedisState, PostgresState)
 
 
 def check_replication(document: Document, *, is_live: bool) -> list[Replica]:
@@ -130,7 +128,9 @@ def _query_postgresql(document: Document, instance: Instance, position: int) -> 
     return _ask(document, instance.host, "postgresql", query, PostgresState)
 
 
-def _ask(document: Document, host: str, topic: str, query: msgspec.Struct, kind: type[_State]) -> _State | None:
+def _ask[State: (RedisState, PostgresState)](
+    document: Document, host: str, topic: str, query: msgspec.Struct, kind: type[State]
+) -> State | None:
     """Run a query on a host. Return None if the host's release does not support the query."""
     try:
         result = inspect_node(document, host, topic, msgspec.json.encode(query))

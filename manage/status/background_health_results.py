@@ -45,7 +45,7 @@ def decode_failover(data: bytes) -> tuple[ServiceFailover, ...]:
     """Decode `HealthReport.failover`. The result is empty if the DC reported none."""
     try:
         return tuple(from_json(zlib.decompressobj().decompress(data, _FAILOVER_BYTES_MAX), list[ServiceFailover]))
-    except (zlib.error, msgspec.MsgspecError):
+    except zlib.error, msgspec.MsgspecError:
         return ()
 
 

@@ -99,5 +99,5 @@ def _text(file: str) -> str:
     path = ROOT / file.lstrip("/")
     try:
         return path.read_text(encoding="utf-8", errors="replace") if path.is_file() else ""
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""

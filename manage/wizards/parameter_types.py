@@ -37,7 +37,7 @@ def _parses(parse: Callable[[str], object]) -> Callable[[str], bool]:
     def accepts(text: str) -> bool:
         try:
             return bool(parse(text))
-        except (PageError, ValueError):
+        except PageError, ValueError:
             return False
 
     return accepts

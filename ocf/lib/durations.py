@@ -13,7 +13,7 @@ def parse_seconds(text: str) -> float | None:
     number = text.rstrip("abcdefghijklmnopqrstuvwxyz")
     try:
         value = float(number) * _UNITS_S[text[len(number) :]]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return None
     return value if 0 <= value < math.inf else None
 

@@ -133,7 +133,7 @@ def fetch(text: str, limit_s: float, user: str = "", *, follows_redirects: bool 
     raise PageError(f"port {first.port} of {first.host}: more than {_REDIRECTS_MAX} redirects")
 
 
-def _redirect_target(text: str, response: "HTTPResponse") -> str:
+def _redirect_target(text: str, response: HTTPResponse) -> str:
     """Return the URL to which a response redirects, or "" unless that is an http or https URL of the same host."""
     # The library leaves all headers after a malformed one in the payload. Browsers skip only the malformed one.
     unparsed = re.findall(r"(?im)^location:([^\r\n]*)", str(response.headers.get_payload()))
@@ -147,7 +147,7 @@ def _redirect_target(text: str, response: "HTTPResponse") -> str:
     return ""
 
 
-def _get(url: Url, headers: dict[str, str], deadline: float) -> tuple["HTTPResponse", Page]:
+def _get(url: Url, headers: dict[str, str], deadline: float) -> tuple[HTTPResponse, Page]:
     """Send one GET request. A body that exceeds the size limit or ends early is returned as far as it was read."""
     import http.client  # noqa: PLC0415
 
@@ -168,7 +168,7 @@ def _get(url: Url, headers: dict[str, str], deadline: float) -> tuple["HTTPRespo
             with contextlib.suppress(http.client.IncompleteRead):
                 while len(body) < _PAGE_BYTES and (received := response.read1(_READ_BYTES)):
                     body += received
-        except (http.client.HTTPException, ValueError, OverflowError):
+        except http.client.HTTPException, ValueError, OverflowError:
             raise PageError("the response is not valid HTTP") from None
         finally:
             response.close()

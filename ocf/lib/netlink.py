@@ -114,7 +114,7 @@ class Kernel:
             raise refusal(error.errno, f"network namespace {namespace}: {error.strerror}") from error
         self._names: dict[int, str] = {}
 
-    def __enter__(self) -> "Kernel":
+    def __enter__(self) -> Kernel:
         return self
 
     def __exit__(

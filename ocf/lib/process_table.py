@@ -73,7 +73,7 @@ class ProcessInfo:
         """Return the real user ID, or None if the process has exited."""
         try:
             return psutil.Process(self.thread).uids().real
-        except (psutil.Error, OSError):
+        except psutil.Error, OSError:
             return None
 
     def arguments(self) -> list[str]:
@@ -236,14 +236,14 @@ def _stat(pid: int) -> _Stat | None:
 def _threads(pid: int) -> list[int]:
     try:
         return [each.id for each in psutil.Process(pid).threads()]
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return []
 
 
 def _attempt(read: Callable[[int], str], thread: int) -> str:
     try:
         return read(thread)
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return ""
 
 

@@ -48,7 +48,7 @@ def run_until_exit(
     return ProgramResult(process.returncode, output)
 
 
-def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: float, most: int = 0) -> list[bytes]:
+def read_until_exit(process: subprocess.Popen[bytes], given: bytes, limit_s: float, most: int = 0) -> list[bytes]:
     """Send input to a process, wait for it to exit, and return the data from its stdout and stderr pipes.
 
     If `most` is not 0, only the last `most` bytes of each pipe are kept. Raise subprocess.TimeoutExpired on timeout.
@@ -84,7 +84,7 @@ def read_until_exit(process: "subprocess.Popen[bytes]", given: bytes, limit_s: f
     return [bytes(kept) for kept in outputs.values()]
 
 
-def discard_later_output(process: "subprocess.Popen[bytes]") -> None:
+def discard_later_output(process: subprocess.Popen[bytes]) -> None:
     """Keep draining a finished program's standard output for as long as a daemon that it started has the pipe open.
 
     Closing the pipe would kill that daemon with SIGPIPE at its next write.

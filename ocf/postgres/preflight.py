@@ -102,7 +102,7 @@ def _connection_problem(port: int, host: str) -> str:
     try:
         with suppress(ConnectionRefusedError):
             socket.create_connection((host, port), _REACH_S).close()
-    except (socket.gaierror, UnicodeError):
+    except socket.gaierror, UnicodeError:
         return f"cannot resolve the name {host}. Add it to /etc/hosts"
     except OSError as error:
         return f"cannot reach {host} on port {port}: {error.strerror or error}. Open the port in the firewall"

@@ -217,7 +217,7 @@ def parse_record(text: str) -> Record | None:
             used_timeline=int(fields.get("used_timeline", 0)),
             directory=fields.get("directory", ""),
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 
@@ -241,7 +241,7 @@ def parse_report(text: str) -> Report | None:
             addresses=_list(fields.get("addresses", "")),
             checkpoint=_position(fields["checkpoint"]) if "checkpoint" in fields else None,
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

@@ -11,7 +11,7 @@ If the new value equals the old one, the old object is kept. Callers can therefo
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Generic, NoReturn, TypeVar
+from typing import NoReturn
 
 from cib.tree.elements import (
     AttributesChanged,
@@ -20,10 +20,8 @@ from cib.tree.elements import (
 )
 from cib.values.xml_element_interface import Element
 
-T = TypeVar("T")
 
-
-class CachedPart(Generic[T]):
+class CachedPart[T]:
     """The cached result of parsing an XML element.
 
     To detect stale results, it records the CIB's change counter at the time of parsing, and the other elements that the
@@ -139,7 +137,7 @@ class ElementChanges:
         """Return the change counter of the last change in an element's subtree, or 0 if it never changed."""
         return self._changed.get(element, 0)
 
-    def is_valid(self, element: Element, part: CachedPart[T]) -> bool:
+    def is_valid[T](self, element: Element, part: CachedPart[T]) -> bool:
         """Return whether a cached value is still valid."""
         since = part.read_at
         if self.replaced > since or self._changed.get(element, 0) > since:
@@ -151,7 +149,7 @@ class ElementChanges:
         )
 
 
-class PartCache(Generic[T]):
+class PartCache[T]:
     """A cache of parsed values of one type, keyed by XML element."""
 
     __slots__ = ("_changes", "_parts", "_read")
@@ -205,7 +203,7 @@ def _closed(element: Element) -> NoReturn:
     raise AssertionError(f"cannot read element {element.tag!s}: the document is closed")
 
 
-def cached_reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
+def cached_reader[T](changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
     """Return a caching version of `read`, a function that parses an XML element.
 
     `changes` tracks modifications of the CIB. Pass None if the CIB is parsed only once, and `read` is returned

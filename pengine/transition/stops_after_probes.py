@@ -10,7 +10,6 @@ Pacemaker has such orderings only along mandatory start-then-start constraints (
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -21,7 +20,6 @@ from pengine.working_set.cluster_model import Action, Cluster, Edge, Resource
 
 _INTERRUPTIONS = frozenset({"stop", "demote", "migrate_to"})
 _ACTIVATIONS = frozenset({"start", "promote"})
-_T = TypeVar("_T")
 
 
 def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[Synapse]:
@@ -125,7 +123,7 @@ def _activated(resource: Resource | None, key: str, action: Action | None) -> Re
     return resource.outermost() if task_of(key) in _ACTIVATIONS else None
 
 
-def closure(seeds: Iterable[_T], neighbours: Callable[[_T], Iterable[_T]]) -> set[_T]:
+def closure[T](seeds: Iterable[T], neighbours: Callable[[T], Iterable[T]]) -> set[T]:
     """Return all vertices that are reachable from `seeds`, including the seeds."""
     found = set(seeds)
     waiting = list(found)

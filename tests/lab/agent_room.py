@@ -53,7 +53,7 @@ class Room:
 
     path: Path
     holder: int
-    users: "list[subprocess.Popen[str]]" = field(default_factory=list)
+    users: list[subprocess.Popen[str]] = field(default_factory=list)
 
     @property
     def mnt(self) -> Path:
@@ -71,7 +71,7 @@ class Room:
         """Kill a process and wait until it has exited."""
         self.run(f"kill -KILL {pid}; while ps -o stat= -p {pid} | grep -q '^[^Z]'; do :; done")
 
-    def user(self, command: str, *prefix: str) -> "subprocess.Popen[str]":
+    def user(self, command: str, *prefix: str) -> subprocess.Popen[str]:
         """Start a process in the sandbox and wait until it prints `ready`. Closing the sandbox kills it."""
         words = [*self.enter(), *prefix, "sh", "-ec", command]
         process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, cwd="/")

@@ -56,7 +56,7 @@ class KeptInputs:
             for path in sorted(node.file("/var/lib/pacekeeper/pengine").glob("pe-*.bz2")):
                 try:
                     root = etree.fromstring(bz2.decompress(path.read_bytes()))
-                except (OSError, EOFError, ValueError, etree.XMLSyntaxError):
+                except OSError, EOFError, ValueError, etree.XMLSyntaxError:
                     continue
                 kept = self._directory / f"{meaning(root)}.xml"
                 if not kept.exists():

@@ -32,7 +32,7 @@ def add_people(node: Node, members: list[str], others: list[str]) -> None:
         node.run(["sh", "-c", f"install -d -m 700 -o {name} {HOMES}/{name}"])
 
 
-def run_as(node: Node, name: str, line: str) -> "subprocess.CompletedProcess[str]":
+def run_as(node: Node, name: str, line: str) -> subprocess.CompletedProcess[str]:
     """Run a shell command as a user in their home directory, without checking the exit code."""
     if name == "root":
         return node.run(["sh", "-c", line], check=False)

@@ -43,7 +43,7 @@ for line in sys.stdin:
 class WarmAgents:
     """A fork server in the sandbox. `said` holds the standard error of the last action."""
 
-    def __init__(self, place: Room, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, place: Room, process: subprocess.Popen[str]) -> None:
         self.place = place
         self.said = ""
         self._process = process

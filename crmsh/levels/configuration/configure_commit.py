@@ -121,7 +121,7 @@ def commit_implicitly(session: ShellSession, question: str = "") -> None:
         else:
             with reporting_outcome(session, "configure"):
                 run()
-    except (CommandError, KeyboardInterrupt, SystemExit):
+    except CommandError, KeyboardInterrupt, SystemExit:
         if session.by_line and session.interactive and session.has_changes and not question:
             configure_load_save.save_rejected_changes(session, [])
         raise

@@ -78,7 +78,7 @@ def _report_briefly(session: ShellSession, watch: ChangeWatch) -> None:
         session.info(f"the cluster will {sentence}")
     try:
         session.backend.client().wait_idle(BRIEF_WAIT_MS)
-    except (ClientError, Failure):
+    except ClientError, Failure:
         if plans:
             session.info("the cluster is still working: run 'crm status' to see the progress, or use -w to wait for it")
         return

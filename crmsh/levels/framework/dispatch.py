@@ -53,7 +53,7 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     try:
         with ssh_policy(forbidden=session.preference("no-ssh") == "yes"):
             run()
-    except (Quit, BrokenPipeError):
+    except Quit, BrokenPipeError:
         raise
     except Cancelled as cancelled:
         session.info(str(cancelled))
@@ -141,7 +141,7 @@ def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
         stays = _follow(session, line, words, entered)
     except Quit:
         raise
-    except (Exception, KeyboardInterrupt):
+    except Exception, KeyboardInterrupt:
         # After a failure, return to the level where the line started.
         if session.path[: len(path_before)] == path_before:
             session.path[:] = path_before

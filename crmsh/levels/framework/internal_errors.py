@@ -38,6 +38,6 @@ def _save_traceback(line: str, details: str) -> str:
     try:
         path = cache_directory() / "last-error.txt"
         write_atomically(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)
-    except (Failure, OSError):
+    except Failure, OSError:
         return "'crm --debug' shows the details"
     return f"the details are in {path}"

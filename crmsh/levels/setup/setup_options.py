@@ -6,7 +6,6 @@ import errno
 import os
 from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from typing import TypeVar
 
 from crmsh.levels.framework.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import FORCE, can_prompt
@@ -18,7 +17,6 @@ from ipc.tool_error import format_os_error
 from manage.actions.ssh_logins import SshLogins, ssh_logins
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, parse
 
-Value = TypeVar("Value")
 COMMON = (
     Option("yes", YES),
     Option("force", FORCE),
@@ -50,7 +48,7 @@ def reject_options(command: str, unusable: Collection[Option], options: Parsed, 
             raise CommandError(f"{command}: {option.names[0]} cannot be used with {context}")
 
 
-def converted(option: str, word: str, convert: Callable[[str], Value]) -> Value:
+def converted[Value](option: str, word: str, convert: Callable[[str], Value]) -> Value:
     """Return the converted value of an option. Raise CommandError if `convert` raises BadValue."""
     try:
         return convert(word)

@@ -53,7 +53,7 @@ def current_failover(
             return tuple(read_report(backend.client(), wait_s=0).failover)
         observed = Observed(facts, files=examine_nodes(document, facts), shows_output=True)
         return tuple(assess_failover(document, status.services, observed, int(time.time())))
-    except (ClientError, CibError, Failure):
+    except ClientError, CibError, Failure:
         return ()
 
 
@@ -73,7 +73,7 @@ def _current_replicas(backend: Backend) -> Sequence[ReplicaStatus]:
         document, now = backend.parsed(), int(time.time())
         readings = query_instances(document)
         return list(replica_statuses(read_status(document), lambda: cluster_of(document, now), readings, now))
-    except (ClientError, CibError, Failure):
+    except ClientError, CibError, Failure:
         return ()
 
 

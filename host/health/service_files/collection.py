@@ -57,5 +57,5 @@ def _decoded(line: bytes) -> Examined:
     try:
         data = zlib.decompressobj().decompress(base64.b64decode(line), _DECODED_BYTES_MAX)
         return msgspec.msgpack.decode(data, type=Examined)
-    except (ValueError, zlib.error, msgspec.MsgspecError, RecursionError):
+    except ValueError, zlib.error, msgspec.MsgspecError, RecursionError:
         return Examined(not_checked="the node's answer is invalid")

@@ -106,7 +106,7 @@ def walk(
     """
     try:
         top = os.lstat(root)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return
     yield root, top
     is_requested = is_node_specific(root)

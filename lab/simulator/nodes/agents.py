@@ -75,7 +75,7 @@ class AgentRun:
     """Notifies a replacement executor that the agent has exited."""
     fault: AgentFault | None = None
     transfer: Migration | None = None
-    program: Generator[int, None, None] | None = None
+    program: Generator[int] | None = None
     """The remaining steps of a fence agent."""
     over: bool = False
 
@@ -233,7 +233,7 @@ class SimulatedResources:
             execution.fault = AgentFault("fail", 1)
         self._end(execution)
 
-    def run_program(self, operation: Operation, program: Generator[int, None, None]) -> None:
+    def run_program(self, operation: Operation, program: Generator[int]) -> None:
         """Run the steps of a spawned agent, which yield the time to sleep. They pause and end with its process."""
         execution = next(each for each in self.executions.values() if each.operation is operation)
         execution.program = program

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from heartbeat.events import (
     Booted,
@@ -36,10 +36,8 @@ FSYNC_MS = (1, 30)
 SLOW_FSYNC_MS = (50, 600)
 DIAL_MS = (2, 60)
 
-Core = TypeVar("Core", bound=MessagingLayer[Any])
 
-
-class LayerProcess(SimulatedSupervisor, Generic[Core]):
+class LayerProcess[Core: MessagingLayer[Any]](SimulatedSupervisor):
     """The base class of simulated heartbeat processes that run a real messaging core."""
 
     machine: SimulatedMachine

@@ -58,7 +58,7 @@ class Signer:
         """Decode a token. Return None if this signer did not issue it."""
         try:
             data = base64.b64decode(text, altchars=b"-_", validate=True)
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             return None
         digest, content = data[:32], data[32:]
         if not hmac.compare_digest(digest, hmac.digest(self._key, content, "sha256")):

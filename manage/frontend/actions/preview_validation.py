@@ -29,7 +29,7 @@ async def checked(found: DryRunResult, connect: Callable[[], Awaitable[Backend]]
         return found.shown
     try:
         error = await asyncio.wait_for(asyncio.to_thread(_try, await connect(), found.writes), within_s)
-    except (Failure, TimeoutError):
+    except Failure, TimeoutError:
         pass
     else:
         if error is None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import pairwise
-from typing import TypeVar
 
 from msgspec import Struct
 
@@ -25,8 +24,6 @@ from manage.language.syntax_tree import SyntaxTree
 from manage.language.syntax_tree_helpers import branches_of, role_of, text_of, tokens_of
 from manage.language.xml_building import Context, present
 from manage.language.xml_reading import NotExpressible, only
-
-_Constraint = TypeVar("_Constraint", bound=Colocation | Order | Ticket)
 
 
 def _add_resource_set(parent: Element, content: ResourceSet, mark: str) -> None:
@@ -108,7 +105,7 @@ class _Option(Struct, frozen=True):
     with_sets: bool = True
 
 
-class _Resources(Row[_Constraint]):
+class _Resources[Constraint: Colocation | Order | Ticket](Row[Constraint]):
     """The resources or resource sets of a constraint, and the options that can appear among them."""
 
     tags = ("resource_set",)
@@ -146,7 +143,7 @@ class _Resources(Row[_Constraint]):
                     f"{option.name}= applies only to a pair of resources and cannot be used with resource sets", token
                 )
 
-    def build(self, thing: _Constraint, element: Element, context: Context) -> None:
+    def build(self, thing: Constraint, element: Element, context: Context) -> None:
         for field, option in self._options.items():
             if value := getattr(thing, field):
                 element.set(option.name, value)
@@ -170,7 +167,7 @@ class _Resources(Row[_Constraint]):
         if count < len(self._members):
             raise NotExpressible(f"{tag_of(element)} with too few resources")
 
-    def write(self, writer: Writer, thing: _Constraint) -> list[str]:
+    def write(self, writer: Writer, thing: Constraint) -> list[str]:
         words = [_write_member(writer, member) for member in thing.members]
         words = words or [_write_resource_sets(writer, thing.sets, len(self._members))]
         for field, option in self._options.items():

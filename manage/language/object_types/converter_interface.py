@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from cib.tree.xml import Element
 from manage.language.quoting_and_highlighting import Writer
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.xml_building import Context
 
-Thing = TypeVar("Thing")
 
-
-class Kind(ABC, Generic[Thing]):
+class Kind[Thing](ABC):
     """Converts one type of object from crm syntax to a typed value to XML, and back."""
 
     type: type[Thing]

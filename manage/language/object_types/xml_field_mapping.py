@@ -6,10 +6,10 @@ Irregular syntax is handled by a `Row` subclass that is defined next to its tabl
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Generic
+from typing import Any
 
 from cib.tree.xml import Element, add_element, new_element, tag_of
-from manage.language.object_types.converter_interface import Kind, Kinds, Thing
+from manage.language.object_types.converter_interface import Kind, Kinds
 from manage.language.quoting_and_highlighting import Writer, quoted
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.syntax_tree_helpers import branches_of, checked_id, setting_of, text_of, tokens_of
@@ -20,7 +20,7 @@ Fields = dict[str, Any]
 """The field values collected so far for an object."""
 
 
-class Row(Generic[Thing]):
+class Row[Thing]:
     """The base class for converting one field of a configuration object between crm syntax and XML.
 
     Subclasses override only the methods that their field needs.
@@ -47,7 +47,7 @@ class Row(Generic[Thing]):
         return []
 
 
-class Attribute(Row[Thing]):
+class Attribute[Thing](Row[Thing]):
     """Converts a field to and from an XML attribute. An empty field produces no attribute.
 
     Subclasses define how the field is written in crm syntax.
@@ -70,7 +70,7 @@ class Attribute(Row[Thing]):
         found[self.field] = element.get(self.name, "")
 
 
-class Id(Attribute[Thing]):
+class Id[Thing](Attribute[Thing]):
     """The field that holds the object's ID."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
@@ -81,7 +81,7 @@ class Id(Attribute[Thing]):
         return [writer.style.identifier(getattr(thing, self.field))]
 
 
-class Value(Attribute[Thing]):
+class Value[Thing](Attribute[Thing]):
     """A field that is written as a positional argument."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
@@ -91,7 +91,7 @@ class Value(Attribute[Thing]):
         return [quoted(getattr(thing, self.field))]
 
 
-class Setting(Attribute[Thing]):
+class Setting[Thing](Attribute[Thing]):
     """A field that is written as `NAME=VALUE`, using the XML attribute's name."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
@@ -102,7 +102,7 @@ class Setting(Attribute[Thing]):
         return [writer.option(self.name, value)] if value else []
 
 
-class References(Row[Thing]):
+class References[Thing](Row[Thing]):
     """Converts a field that lists the IDs of other objects.
 
     Each ID is one word in crm syntax and one child element in XML.
@@ -125,7 +125,7 @@ class References(Row[Thing]):
         return [self.prefix + writer.style.reference(identifier) for identifier in getattr(thing, self.field)]
 
 
-class Parts(Row[Thing]):
+class Parts[Thing](Row[Thing]):
     """A field that holds an ordered list of nested objects of the given types."""
 
     def __init__(self, field: str, *kinds: Kind[Any]) -> None:
@@ -163,7 +163,7 @@ ID: Row[Any] = Id("id", terminal="ID")
 DESCRIPTION: Row[Any] = Setting("description", terminal="DESCRIPTION")
 
 
-class Table(Kind[Thing]):
+class Table[Thing](Kind[Thing]):
     """Converts an object between crm syntax and XML, using one `Row` converter for each of its fields.
 
     The order of the rows determines the output order.

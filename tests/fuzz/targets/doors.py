@@ -217,7 +217,7 @@ def joining(data, scratch):
     with far, connection.InviterConnection(near) as host:
         try:
             answer = host.receive(messages.Admitted)
-        except (connection.JoinRefused, OSError, ValueError):
+        except connection.JoinRefused, OSError, ValueError:
             return
     (node / "config" / "ha.cf").write_bytes(b"as before")
     files = JoinFiles(directories)

@@ -158,7 +158,7 @@ def language(data, scratch):
     try:
         entries = parse_text(text(data), "given")
         load_objects(copy, [each.thing for each in entries], "update", [each.remarks for each in entries])
-    except (Failure, LanguageError):
+    except Failure, LanguageError:
         return
     except ValueError as error:
         if is_invalid_character_error(error):  # which shell, tools and console tell as such

@@ -81,7 +81,7 @@ def addresses(node: ExecutorProcess, interface: str = "eth0") -> list[str]:
 
 
 @contextmanager
-def process_inside(node: ExecutorProcess, *command: str) -> Iterator["subprocess.Popen[bytes]"]:
+def process_inside(node: ExecutorProcess, *command: str) -> Iterator[subprocess.Popen[bytes]]:
     """A process in the executor's namespaces that has printed a line; killed at the end."""
     words = ["nsenter", "-t", str(node.pid), "-n", "-m", "--", *command]
     with subprocess.Popen(words, stdout=subprocess.PIPE) as process:

@@ -131,7 +131,7 @@ class DrillCluster:
         try:
             with Client.connect(self.lab[members[0]].directories()) as client:
                 state = client.state()
-        except (ClientError, OSError):
+        except ClientError, OSError:
             return False
         return state.idle and sorted(state.members) == members
 

@@ -36,7 +36,7 @@ STAGES = [
 ]
 
 
-def begin(directory: Path, *options: str) -> "subprocess.Popen[str]":
+def begin(directory: Path, *options: str) -> subprocess.Popen[str]:
     """Start the demo as a shell would: a process group of its own, temporary files in `directory`."""
     return subprocess.Popen(
         [*DEMO, *options],
@@ -73,13 +73,13 @@ def wait_until_removed(directory: Path) -> None:
     directory.rmdir()
 
 
-def lab_command(directory: Path, *words: str) -> "subprocess.CompletedProcess[str]":
+def lab_command(directory: Path, *words: str) -> subprocess.CompletedProcess[str]:
     environment = {**os.environ, "TMPDIR": str(directory)}
     return subprocess.run([DEMO[0], "lab", *words], env=environment, capture_output=True, text=True, check=False)
 
 
 @pytest.fixture
-def place() -> "Path":
+def place() -> Path:
     """A directory for the demo's own; short, since sockets lie below it."""
     return Path(tempfile.mkdtemp(prefix="demo-"))
 
@@ -113,7 +113,7 @@ def test_json_output_describes_failover_and_failback(place: Path, options: list[
 )
 @pytest.mark.parametrize("options", STAGES)
 def test_interrupted_demo_cleans_up(
-    place: Path, options: list[str], moment: "float | str", number: signal.Signals
+    place: Path, options: list[str], moment: float | str, number: signal.Signals
 ) -> None:
     """At a moment of the start, in seconds, and at moments of the story, by the line that it has just printed."""
     demo = begin(place, *options)

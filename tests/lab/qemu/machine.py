@@ -170,7 +170,7 @@ class EmulatedMachine:
         if self.boots < number:
             raise LabError(f"{self.name} failed to boot:\n{self.console()}")
 
-    def run(self, script: str, stdin: str = "") -> "subprocess.CompletedProcess[str]":
+    def run(self, script: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Run a shell script as root without checking its exit code. Raises LabError on timeout."""
         assert self._qemu is not None
         assert self._qemu.stdin is not None
@@ -200,7 +200,7 @@ class EmulatedMachine:
     def _cable(self) -> Path:
         return self.directory / "cable"
 
-    def _listen(self, qemu: "subprocess.Popen[str]") -> None:
+    def _listen(self, qemu: subprocess.Popen[str]) -> None:
         with qemu:
             for line in qemu.stdout or ():
                 with self._news:

@@ -83,7 +83,7 @@ class Cabled:
             with BlockingConnection(self.directories(number).heartbeat_socket, 2.0) as connection:
                 connection.send(msgspec.msgpack.encode(StatusQuery()))
                 return msgspec.msgpack.decode(connection.receive(), type=Status)
-        except (DaemonUnreachable, TimeoutError):
+        except DaemonUnreachable, TimeoutError:
             return None
 
     def links(self, number: int) -> dict[str, tuple[str, ...]]:

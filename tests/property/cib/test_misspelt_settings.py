@@ -37,7 +37,7 @@ def unambiguous_misspellings(names):
     forms = {name: misspellings(name) - names - set(CLUSTER_NAMES) for name in sorted(names)}
 
     def is_substitution(form, name):
-        return len(form) == len(name) and sum(map(str.__ne__, form, name)) == 1
+        return len(form) == len(name) and sum(map(str.__ne__, form, name, strict=False)) == 1
 
     rivals = {name: [other for other in names - {name} if other[:4] == name[:4]] for name in names}
     return {

@@ -58,7 +58,7 @@ class Shape:
                     self._add_xml("", etree.fromstring(text.strip().encode()))
                 elif text.startswith(("{", "[")):
                     self._add_json("", "", json.loads(text))
-            except (ValueError, etree.XMLSyntaxError):
+            except ValueError, etree.XMLSyntaxError:
                 pass  # Malformed output has no shape, so it lacks every recorded fact.
 
     def _add_metrics(self, text):

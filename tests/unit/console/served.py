@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from anyio.from_thread import BlockingPortal, start_blocking_portal
 from uvicorn import Server
@@ -25,7 +24,6 @@ from tests.unit.console.living import House, house, user_line
 
 PASSWORD = "open sesame"
 ALICE = user_line("alice", PASSWORD)
-Result = TypeVar("Result")
 
 
 class Served:
@@ -35,7 +33,7 @@ class Served:
         self._portal, self.here, self.directory = portal, here, directory
         self.port, self.address = port, f"http://localhost:{port}"
 
-    def do(self, work: Callable[..., Result], *arguments: object) -> Result:
+    def do[Result](self, work: Callable[..., Result], *arguments: object) -> Result:
         """Call something there."""
         return self._portal.call(work, *arguments)
 

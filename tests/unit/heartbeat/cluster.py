@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import pairwise
 from random import Random
-from typing import TypeVar
 
 from heartbeat.events import (
     Booted,
@@ -52,8 +51,6 @@ from heartbeat.tiebreak.quorum_inputs import Tiebreakers
 from ipc.supervision import ExecutorState, StopEverything
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-
-Message = TypeVar("Message")
 
 SETTINGS = Timing(keepalive_ms=200, warntime_ms=500, deadtime_ms=1000, initdead_ms=3000)
 
@@ -226,7 +223,7 @@ class Cluster:
         view = self.view(name)
         return view.names if view is not None else ()
 
-    def told(self, name: str, kind: type[Message]) -> list[Message]:
+    def told[Message](self, name: str, kind: type[Message]) -> list[Message]:
         """Return the messages of one type that a node's crmd received."""
         return [message for _, message in self.hosts[name].told if isinstance(message, kind)]
 

@@ -58,7 +58,7 @@ class Node:
             with BlockingConnection(self.directories.heartbeat_socket, 2.0) as connection:
                 connection.send(msgspec.msgpack.encode(StatusQuery()))
                 return msgspec.msgpack.decode(connection.receive(), type=Status)
-        except (DaemonUnreachable, TimeoutError):
+        except DaemonUnreachable, TimeoutError:
             return None
 
     def reload(self) -> ReloadResult:

@@ -17,7 +17,7 @@ EMPTY = b'<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updat
 class Replaced:
     """A controller whose document is replaced as a whole while it is watched."""
 
-    def __enter__(self) -> "Replaced":
+    def __enter__(self) -> Replaced:
         return self
 
     def __exit__(self, *_error: object) -> None:

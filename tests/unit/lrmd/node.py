@@ -86,7 +86,7 @@ class Node:
         self.request = 0
 
     @classmethod
-    def ready(cls, directory: RunDirectory | None = None, settings: ExecutorSettings | None = None) -> "Node":
+    def ready(cls, directory: RunDirectory | None = None, settings: ExecutorSettings | None = None) -> Node:
         """Return a node in view 1 with an attached controller."""
         node = cls(directory, settings)
         node.recover()

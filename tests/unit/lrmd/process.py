@@ -8,7 +8,6 @@ import sys
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -32,7 +31,6 @@ from lrmd.messages import (
 ROOT = Path(__file__).parents[3]
 LIMIT_S = 120
 STAMP = OrderStamp(1, 1, "n1", 1)
-T = TypeVar("T")
 _decoder = msgspec.msgpack.Decoder(ChildToSupervisor)
 
 
@@ -85,7 +83,7 @@ class ExecutorProcess:
     @asynccontextmanager
     async def running(
         cls, path: Path, prefix: tuple[str, ...] = (), environ: dict[str, str] | None = None
-    ) -> AsyncIterator["ExecutorProcess"]:
+    ) -> AsyncIterator[ExecutorProcess]:
         """Run an executor in view 1 with an attached controller, and clean up afterwards."""
         node = cls(path, prefix, environ)
         try:
@@ -208,7 +206,7 @@ class ExecutorProcess:
         self.say(Acknowledge(result.call_id))
         return result
 
-    async def expect(self, kind: type[T]) -> T:
+    async def expect[T](self, kind: type[T]) -> T:
         """Return the next message of this type, skipping other messages."""
         assert self._events is not None
         async with asyncio.timeout(LIMIT_S):

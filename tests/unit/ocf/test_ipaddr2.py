@@ -57,7 +57,7 @@ class Answers:
         self.dumps = list(dumps)
         self.answer = b""
 
-    def __call__(self, *_: int) -> "Answers":
+    def __call__(self, *_: int) -> Answers:
         return self
 
     def send(self, question: bytes) -> None:

@@ -60,7 +60,7 @@ class Watched(Stage):
         self.asked.append((self.now, f"{action} {operation.resource} {node}"))
         return super().fault_of(node, operation)
 
-    def up(self, *names: str, for_s: int = 2) -> "Watched":
+    def up(self, *names: str, for_s: int = 2) -> Watched:
         self.boot(*names or self.names)
         self.run(20)
         self.install(*names or self.names)

@@ -6,7 +6,6 @@ import socket
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 from msgspec import msgpack
@@ -39,7 +38,6 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.transport import unix_sockets
 from ipc.transport.blocking_client import BlockingConnection
 
-T = TypeVar("T")
 ROOT = Path(__file__).parents[4]
 STATE = ClusterState(0, "n1", "n1", "S_IDLE", 3, ("n1", "n2"), True, "majority", True, (0, 5, 1), idle=True)
 MYSELF = "root" if os.geteuid() == 0 else ""
@@ -102,7 +100,7 @@ class Node:
     async def _kept(self) -> tuple[Divergence, ...]:
         return (KEPT,)
 
-    def run(self, body: Callable[[], T]) -> T:
+    def run[T](self, body: Callable[[], T]) -> T:
         """Serve while `body` runs in a thread."""
 
         async def both() -> T:

@@ -85,7 +85,7 @@ def limited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("crmd.serving.listener.trusted_accounts", frozenset)
 
 
-def as_reader(node: Node, program: str, *arguments: str) -> "subprocess.Popen[str]":
+def as_reader(node: Node, program: str, *arguments: str) -> subprocess.Popen[str]:
     command = [sys.executable, "-c", AS_READER + program, str(node.directories.run), *arguments]
     pipe = subprocess.PIPE
     return subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, cwd=Path(__file__).parents[4])

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 from cryptography import x509
@@ -34,7 +33,6 @@ from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmd.clients.test_client_api import Node, node
 
 __all__ = ["node"]
-T = TypeVar("T")
 HOST = "127.0.0.1"
 
 
@@ -77,7 +75,7 @@ class Door:
         """Have the CIB change."""
         self.loop.call_soon_threadsafe(self.node.api.patched, lambda: bytes(size), (0, 5, number))
 
-    def run(self, body: Callable[[], T]) -> T:
+    def run[T](self, body: Callable[[], T]) -> T:
         """Let clients in while `body` runs in a thread."""
 
         async def all_of_it() -> T:

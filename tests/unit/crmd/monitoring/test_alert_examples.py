@@ -19,7 +19,7 @@ FAILED = {
 QUIET = [FAILED | {"task": "monitor", "rc": "0", "desc": "ok"}, FAILED | {"task": "monitor", "desc": "Cancelled"}]
 
 
-def run(example: str, recipient: str, event: dict[str, str], **attributes: str) -> "subprocess.CompletedProcess[str]":
+def run(example: str, recipient: str, event: dict[str, str], **attributes: str) -> subprocess.CompletedProcess[str]:
     told = {f"CRM_alert_{name}": value for name, value in (event | {"recipient": recipient}).items()}
     return subprocess.run(
         [EXAMPLES / example], env={"PATH": os.environ["PATH"], **told, **attributes}, capture_output=True, text=True,
