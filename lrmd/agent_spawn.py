@@ -8,6 +8,7 @@ import os
 import signal
 from collections.abc import Sequence
 
+from ipc.system import syscalls
 from lrmd.worker_protocol import AgentCommand
 
 SHELL = "/bin/sh"
@@ -46,12 +47,5 @@ def begin(wanted: AgentCommand, standard: Sequence[int], gate: int) -> int:
 
     `standard` holds the file descriptors for its stdin, stdout and stderr.
     """
-    return os.posix_spawn(
-        SHELL,
-        [SHELL, "-c", _WAIT, SHELL, *wanted.argv],
-        wanted.environment,
-        file_actions=[(os.POSIX_SPAWN_DUP2, source, target) for target, source in enumerate((*standard, gate))],
-        setsid=True,
-        setsigmask=(),
-        setsigdef=SIGNALS,
-    )
+    argv = [SHELL, "-c", _WAIT, SHELL, *wanted.argv]
+    return syscalls.spawn_in_new_session(argv, wanted.environment, (*standard, gate), SIGNALS)

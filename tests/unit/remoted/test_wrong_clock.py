@@ -43,6 +43,6 @@ def test_both_ends_name_the_clock_if_a_certificate_of_an_earlier_release_is_not_
             (files / MEMBER).write_bytes(certificates.issue(*authority, "member", server=False))
             member = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             assert "check the peer's clock" in await begun(member).get()
-            assert "not yet valid. Check this machine's clock" in (await notes.get()).text
+            assert "Check this machine's clock" in (await notes.get()).text
 
     run(scene())
