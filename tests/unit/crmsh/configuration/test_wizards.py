@@ -289,7 +289,7 @@ def test_values_are_quoted_in_preparation_commands() -> None:
     ((_, command),) = preparations(load("service"), {"unit": unit})
     printing = f'systemctl() {{ printf "%s\\n" "$@"; }}; {command}'
     words = subprocess.run(["sh", "-c", printing], capture_output=True, text=True, check=True).stdout.splitlines()
-    assert words == ["disable", "--now", unit]
+    assert words == ["stop", unit]
 
 
 def service_copy(*existing: str, **given: str) -> WorkingCopy:
