@@ -43,7 +43,7 @@ def routing(router: Node) -> Iterator[None]:
 
 
 @pytest.mark.long(seconds=120, watches=("docs/user/web-server.md", "ocf/IPaddr2.py"))
-def test_clients_follow_a_move_and_a_power_cut() -> None:
+def test_clients_follow_a_move_a_lost_session_and_a_power_cut() -> None:
     with cluster(2, packages=["bird2"]) as site, routing(router := site.lab.client):
         for name, subnet in SUBNETS.items():
             site.do(f"ip address add {subnet}.2/24 dev eth0; ip route add 172.16.0.0/24 via {subnet}.1", name)
@@ -64,5 +64,10 @@ def test_clients_follow_a_move_and_a_power_cut() -> None:
         site.do(f"crm --wait resource move vip {second}; crm --wait resource clear vip")
         wait_served_by(second)
 
-        site.power_cut(second)
+        router.run(["birdc", "-s", "/run/router.ctl", "disable", second])
         wait_served_by(first)
+        router.run(["birdc", "-s", "/run/router.ctl", "enable", second])
+        site.do("crm --wait resource cleanup bird")
+
+        site.power_cut(first)
+        wait_served_by(second)
