@@ -38,7 +38,7 @@ from host.retrying import MEMBERSHIP_CHANGING, retry
 from host.setup.leave import change_files, evacuate_node, leave_as_member
 from host.setup.machine_state import SetupResult
 from host.setup.remote_nodes import remove_remote_node
-from host.setup.removed_node_keys import lock_out
+from host.setup.removed_node_keys import lock_out, refuse_second_cluster
 from host.setup.ssh_access import revoke_access
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -212,6 +212,7 @@ def _check(context: ProcedureContext, names: list[str], *, is_off: bool) -> None
         return
     refuse_loss_of_fencing(context.backend.parsed(), names)
     if is_off:
+        refuse_second_cluster(context, names)
         return
     for name in names:
         if not _is_running(context, name):

@@ -5,12 +5,15 @@ from __future__ import annotations
 from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options, voters
 from crmd.client import ClientError
-from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.config.corosync_conf import BadConf, parse
+from heartbeat.config.ha_cf import HaConfig, read_ha_cf
+from heartbeat.corosync import config_files
+from heartbeat.corosync.quorum_settings import read_quorum
 from host.corosync import local_corosync
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from manage.actions.key_rotation import rotate_key
-from manage.actions.procedure import ProcedureContext
+from manage.actions.procedure import ProcedureContext, ProcedureError
 
 
 def lock_out(context: ProcedureContext, names: list[str]) -> None:
@@ -31,6 +34,16 @@ def lock_out(context: ProcedureContext, names: list[str]) -> None:
     )
 
 
+def refuse_second_cluster(context: ProcedureContext, names: list[str]) -> None:
+    """Raise ProcedureError if unreachable nodes could run the resources on their own after their removal."""
+    if names and context.backend.live and _could_run_alone(context, len(names), len(voters(context.backend.parsed()))):
+        removed = ", ".join(names)
+        raise ProcedureError(
+            f"{removed} cannot be reached, and could start the resources a second time after a boot with the old "
+            "configuration: nothing was removed. Erase or disconnect the disk, and repeat the command with 'crm -F'"
+        )
+
+
 def _obstacle(context: ProcedureContext, removed: int) -> str:
     """Return why the key must not be rotated now, or an empty string.
 
@@ -38,16 +51,31 @@ def _obstacle(context: ProcedureContext, removed: int) -> str:
     """
     if local_corosync.is_engine():
         return "the cluster runs on Corosync"
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config
-    if config is None:
+    if (config := _local_config()) is None:
         return "ha.cf has errors"
     if config.arbiter is not None:
         return "the arbiter would lose its vote"
-    document = context.backend.parsed()
-    remaining = len(voters(document))
-    lacks_quorum = config.wait_for_all if removed == remaining == 1 else removed <= remaining
-    if not lacks_quorum or EffectiveOptions(cluster_options(document).values).word("no-quorum-policy") == "ignore":
+    if _could_run_alone(context, removed, len(voters(context.backend.parsed())) + removed):
         return "a removed node that cannot reach the cluster could start the resources"
     if offline := context.backend.client().change_files(None, trial=True).off:
         return f"the offline nodes could not rejoin ({', '.join(offline)})"
     return ""
+
+
+def _could_run_alone(context: ProcedureContext, removed: int, former_size: int) -> bool:
+    """Return whether removed nodes that boot with their old files could start resources without the other nodes."""
+    if EffectiveOptions(cluster_options(context.backend.parsed()).values).word("no-quorum-policy") == "ignore":
+        return True
+    if (removed, former_size) != (1, 2):
+        return 2 * removed > former_size
+    if local_corosync.is_engine():
+        try:
+            quorum = read_quorum(parse(config_files.read_conf(config_files.CONF)))
+        except OSError, BadConf:
+            return True
+        return quorum.two_node and not quorum.wait_for_all
+    return (config := _local_config()) is None or not (config.wait_for_all or config.arbiter)
+
+
+def _local_config() -> HaConfig | None:
+    return read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", local_node_name()).config

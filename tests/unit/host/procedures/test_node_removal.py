@@ -142,16 +142,24 @@ def test_a_member_that_cannot_write_its_node_list_is_reported(nodes, line):
     assert "n2: No space left" in nodes.crm(f"cluster {line}").err
 
 
-@pytest.mark.parametrize(
-    ("change", "obstacle"),
-    [("", ""), ("configure property no-quorum-policy=ignore", "could start the resources")],
-)
-def test_the_key_is_rotated_unless_the_unreachable_node_could_then_run_alone(nodes, change, obstacle):
-    if change:
-        nodes.crm(change, force=True)
-    nodes.cluster.crash_and_view("n2")
+def lose(nodes, name):
+    nodes.cluster.crash_and_view(name)
     nodes.cluster.run(3000)
-    nodes.unreachable.add("n2")
-    result = nodes.crm("cluster remove -y --powered-off n2")
-    assert (obstacle or "n2 cannot rejoin") in result.err
-    assert len(nodes.rotations) == (0 if obstacle else 1)
+    nodes.unreachable.add(name)
+
+
+def test_the_key_is_rotated_after_the_removal_of_an_unreachable_node(nodes):
+    lose(nodes, "n2")
+    assert "n2 cannot rejoin" in nodes.crm("cluster remove -y --powered-off n2").err
+    assert len(nodes.rotations) == 1
+
+
+def test_an_unreachable_node_that_could_run_alone_is_removed_only_with_force(nodes):
+    nodes.crm("configure property no-quorum-policy=ignore", force=True)
+    lose(nodes, "n2")
+    line = "cluster remove -y --powered-off n2"
+    assert "could start the resources a second time" in nodes.fails(line)
+    assert "n2" in voters(nodes.cluster.controller("n1").document)
+    assert "could start the resources" in nodes.crm(line, force=True).err
+    assert "n2" not in voters(nodes.cluster.controller("n1").document)
+    assert not nodes.rotations
