@@ -16,6 +16,7 @@ from host.health.failover.readiness import Observed, assess_failover
 from ipc.access.secret_masking import MASK
 from manage.actions import rolling_restart_record
 from manage.actions.move_constraints import MoveConstraint
+from manage.change.ticket_risks import about_overlaps
 from manage.common.suggested_fix import advise
 from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP
 from manage.configuration.masked_secrets import owner_of
@@ -56,7 +57,7 @@ def all_findings(
         code = "nodes.rolling-restart-stopped" if run.is_stopped else "nodes.rolling-restart"
         live = [*live, Finding.of(RISK, code, run.text, remedy=run.remedy)]
     live = [*live, *about_recovery_policy(document), *about_masks(document, model)]
-    live = [*live, *about_bmc_ownership(document), *about_power_loss(document)]
+    live = [*live, *about_bmc_ownership(document), *about_power_loss(document), *about_overlaps(document, model)]
     reports = [each for each in reports if each.code != BMC_OWNERSHIP]
     has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None
     option = "fencing-enabled" if has_new_name else "stonith-enabled"

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import math
 import shlex
+from collections.abc import Callable, Iterator
 
 from cib.checking.ordering_loops import started_before
 from cib.configuration import cluster_options
+from cib.document import Document
 from cib.values.ticket_leases import BOOTH_AGENT
 from cib.values.validation_reports import Report
 from manage.actions.booth_leases import acquire_after_ms
 from manage.change.stopping import without_temporary_stops
+from manage.common.suggested_fix import advise
 from manage.configuration.working_copy import WorkingCopy
 from manage.effects.prediction import PredictedEffects
+from manage.status.health_finding import WRONG, Finding
 from manage.tickets import tickets
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.document.cluster_state import ClusterState
@@ -45,6 +50,29 @@ def overlap_errors(change: WorkingCopy, effects: PredictedEffects) -> list[Repor
             )
             reports.append(Report("ticket.overlap", "error", text))
     return reports
+
+
+def about_overlaps(document: Document, model: Callable[[], Cluster]) -> Iterator[Finding]:
+    """Yield a finding for each ticket that already has the fault which `overlap_errors` rejects.
+
+    An edit of booth's file or a new default timeout causes the fault without a change of the configuration.
+    """
+    if document.root.find("configuration/constraints/rsc_ticket") is None:
+        return
+    copy, cluster = WorkingCopy(document.root), model()
+    for ticket in tickets(copy.cib):
+        if (limit_ms := acquire_after_ms(ticket)) is None:
+            continue
+        if (needed_ms := _release_ms(copy, _model(cluster.state, cluster.now, ticket))) > limit_ms:
+            seconds = math.ceil(needed_ms / 1000)
+            yield Finding.of(
+                WRONG,
+                "tickets.overlap",
+                f"the resources of ticket {ticket} can run at two sites",
+                f"they may need {seconds}s to end, but another site can start them after {limit_ms // 1000}s",
+                remedy=advise(f"Set acquire-after to at least {seconds} in booth's configuration on all machines"),
+                facts={"id": ticket},
+            )
 
 
 def expiry_errors(change: WorkingCopy, effects: PredictedEffects) -> list[Report]:

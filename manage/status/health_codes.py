@@ -163,6 +163,7 @@ MEANINGS = {
     "machines.versions-differ": "The nodes run different versions.",
     "tickets.expired": "A booth ticket has expired.",
     "tickets.not-renewed": "A booth ticket will expire, because booth is not running.",
+    "tickets.overlap": "Another site can take a ticket before this site has ended the ticket's resources.",
     "replication.ok": "A database is replicated to all its replicas.",
     "replication.agent-note": "The agent of a database instance reports a warning.",
     "replication.archive-behind": "PostgreSQL's WAL archive is behind.",

@@ -18,6 +18,7 @@ from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
 from manage.actions.maintenance_end import steps_when_managed
+from manage.change.ticket_risks import about_overlaps
 from manage.cib_backend import Backend, own_name
 from manage.common.suggested_fix import advise
 from manage.configuration.agents_check import check_agents
@@ -73,6 +74,7 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
             yield Finding.of(WRONG, "upgrade.cannot-start", summary, error, node=name)
         yield from _about_configuration(document)
         yield from about_user_access(document)
+        yield from about_overlaps(document, lambda: cluster)
     yield from about_boot_addresses(document, node)
     yield from about_agents(document, cluster, node, deadline)
     yield from about_default_monitors(cluster, node, deadline)
