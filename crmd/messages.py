@@ -444,6 +444,11 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     """The topic of each entry of `advice`."""
 
     @property
+    def has_joined(self) -> bool:
+        """Whether this node has completed the join, in which the members agree on a CIB."""
+        return self.fsa_state in ("S_NOT_DC", "S_POLICY_ENGINE", "S_TRANSITION_ENGINE", "S_IDLE")
+
+    @property
     def all_joined(self) -> bool:
         """Whether this node has a DC, and every member has answered the DC's join offer."""
         return bool(self.all_know)

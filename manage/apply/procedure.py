@@ -7,7 +7,6 @@ from typing import Literal
 
 from cib.tree.xml import Element, to_line, without_status
 from cib.values.attribute_names import base_name
-from cib.values.scalars import is_false
 from cib.values.validation_reports import Report
 from ipc import exit_codes
 from ipc.change_intent import Intent, intending
@@ -31,6 +30,7 @@ from manage.configuration.apply_plan import declared_differences, plan_apply
 from manage.configuration.changed_objects import touched_names
 from manage.configuration.declared_file import DeclaredFile
 from manage.configuration.merge_documents import Conflict
+from manage.configuration.outdated_copy import require_current_copy
 from manage.configuration.recorded_changes import RecordedChange
 from manage.configuration.sections import object_id
 from manage.configuration.working_copy import WorkingCopy
@@ -77,6 +77,8 @@ class ApplyRun(Dialogue):
                 "apply needs read access to the whole CIB, but your ACLs hide part of it. To change individual "
                 "objects, use 'crm configure load update'",
             )
+        if not options.force:
+            require_current_copy(backend)
         watch = ChangeWatch(backend) if options.wait and not (options.check or backend.is_dry_run) else None
         with intending(_INTENT):
             review = None if (edit := self._plan()) is None else self._change(edit)
@@ -97,8 +99,6 @@ class ApplyRun(Dialogue):
         cib, unfinished = without_temporary_stops(current)
         plan = plan_apply(self._file, without_status(cib), discard=self._options.discard, obscure=self._options.obscure)
         self._send("warning", (f"{each.text}; this change ends that stop" for each in unfinished))
-        if self._backend.live and is_false(cib.get("have-quorum")):
-            self._send("warning", ["this node has no quorum, so its copy of the configuration may be outdated"])
         self.result.kept = plan.kept
         self.result.overridden = plan.lost
         self._send("info", [*plan.notices, *(f"keeping {each.text}" for each in plan.kept)])

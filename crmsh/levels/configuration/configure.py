@@ -15,6 +15,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError, read_cib
 from manage.configuration.object_sort_order import as_loaded
+from manage.configuration.outdated_copy import outdated_reason
 from manage.configuration.properties import mixed_naming_notices
 from manage.configuration.show import in_document_order, select, text_of, without_empty_sets, xml_of
 from manage.configuration.working_copy import WorkingCopy
@@ -112,6 +113,8 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 def _copy_to_show(session: ShellSession) -> WorkingCopy:
     """Return the session's working copy, or the stored configuration if this node is stopped."""
     try:
+        if reason := outdated_reason(session.backend):
+            session.warning(reason)
         return session.copy
     except BackendError as error:
         path = NodeDirectories.from_environment().cib / "cib.xml"

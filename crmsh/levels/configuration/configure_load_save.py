@@ -35,6 +35,7 @@ from manage.configuration.load_files import (
 )
 from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
 from manage.configuration.object_sort_order import as_loaded
+from manage.configuration.outdated_copy import require_current_copy
 from manage.configuration.show import changed_objects, in_document_order, select, xml_of
 from manage.configuration.show import text_of as shown
 from manage.configuration.undeclared_values import UndeclaredValues
@@ -112,6 +113,8 @@ def save(session: ShellSession, arguments: list[str]) -> None:
     if not words:
         raise CommandError("usage: save [xml] [ID…] FILE")
     *terms, name = words
+    if not session.force:
+        require_current_copy(session.backend)
     chosen = select(session.copy, terms)
     ordered = as_loaded(in_document_order(session.copy, chosen))
     text = xml_of(session.copy, chosen) if as_xml else shown(session.copy, ordered, obscure=())

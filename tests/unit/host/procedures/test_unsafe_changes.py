@@ -77,6 +77,29 @@ def test_a_ticket_must_outlast_the_stop_of_its_resources(make_nodes, booth):
     assert "may need 205s" in nodes.fails("configure set db.stop.timeout 75")
 
 
+def test_health_reports_a_wait_that_was_shortened_in_the_file_of_booth(make_nodes, booth):
+    nodes = make_nodes(*FENCED, slow("db", 70), "rsc_ticket t T: db")
+    assert "may need" not in nodes.on_saved_cib("cluster health")
+    booth.write_text("ticket = T\n")
+    assert "may need 130s to end, but another site can start them after 0s" in " ".join(
+        nodes.on_saved_cib("cluster health").split()
+    )
+
+
+def test_a_node_without_quorum_does_not_present_its_copy_as_the_configuration(make_nodes, tmp_path):
+    nodes = make_nodes(*FENCED, WEB, names=("n1", "n2", "n3"))
+    lines = (f"configure save {tmp_path}/saved", f"configure apply --check {tmp_path}/saved")
+    nodes.succeeds(*lines)
+    assert nodes.crm("configure show").err == ""
+    nodes.cluster.crash_and_view("n2")
+    nodes.cluster.crash_and_view("n3")
+    nodes.cluster.run(3000)
+    assert "may be outdated" in nodes.crm("configure show").err
+    for line in lines:
+        assert "no quorum, so its copy of the configuration may be outdated" in nodes.fails(line)
+        nodes.succeeds(line, force=True)
+
+
 @pytest.mark.parametrize(
     ("policy", "settings"), [("fence", ""), ("stop", "mode = manual"), ("stop", "acquire-after = 6m")]
 )
