@@ -5,6 +5,9 @@ init scripts: 6 for an invalid configuration and 1 for any other startup failure
 """
 
 from ipc.startup_imports import startup_imports
+lazy from heartbeat.corosync.runtime_config import RingUnusable, query_ring
+lazy from heartbeat.daemon.corosync_stack import CorosyncDaemon
+lazy from heartbeat.daemon.native_stack import HeartbeatDaemon
 
 with startup_imports(__name__):
     import asyncio
@@ -80,19 +83,13 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
         if start_state(os.environ) and not (start_state(os.environ) == "standby" and active_resources(directories)):
             directories.start_state_pending.touch()
         daemon: BaseDaemon[Any, Any]
-        # Load only the selected stack. It cannot change while the daemon runs.
         if config.engine == "corosync":
-            from heartbeat.corosync.runtime_config import RingUnusable, query_ring  # noqa: PLC0415
-            from heartbeat.daemon.corosync_stack import CorosyncDaemon  # noqa: PLC0415
-
             try:
                 daemon = CorosyncDaemon(place, config, checked.keys, saved, query_ring(name), log, command_of)
             except RingUnusable as error:
                 _fail(str(error))
                 return NOT_CONFIGURED
         else:
-            from heartbeat.daemon.native_stack import HeartbeatDaemon  # noqa: PLC0415
-
             daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
         if recorded_engine(directories.state) != config.engine:  # first start; `check_files` rejects later changes
             record_engine(directories.state, config.engine)

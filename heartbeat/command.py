@@ -37,6 +37,8 @@ from ipc.system.programs import systemctl
 from ipc.system.waiting import FOREVER, wait_for
 from ipc.text.integer_parsing import is_number
 from ipc.transport.blocking_client import BlockingConnection, DaemonUnreachable
+lazy from heartbeat.corosync import network_wait, runtime_config, service_control
+lazy from heartbeat.daemon import crash_cleanup
 
 OK, FAILED, INVALID_ARGUMENT, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 2, 3, 4, 6
 NOTHING_TO_RELOAD = 7
@@ -230,8 +232,6 @@ def _arbiter(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _after_exit(_options: argparse.Namespace, directories: NodeDirectories) -> int:
-    from heartbeat.daemon import crash_cleanup  # noqa: PLC0415 - other actions do not need the daemon's modules
-
     return crash_cleanup.run(directories)
 
 
@@ -318,8 +318,6 @@ def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -
     config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
     if config is None or config.engine != "corosync":
         return None
-    from heartbeat.corosync import network_wait, runtime_config, service_control  # noqa: PLC0415 - slow to import
-
     try:
         if not service_control.is_running():
             if options.foreground:
@@ -336,13 +334,11 @@ def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -
 
 def _start_later(options: argparse.Namespace, directories: NodeDirectories) -> int:
     """Leave a start that has to wait for the network to systemd, or else to a background process."""
-    from heartbeat.corosync.network_wait import waiting_process  # noqa: PLC0415 - slow to import
-
     if systemd_unit.manages_node(directories, otherwise=bool(options.node or options.bind)):
         if reason := systemctl("--no-block", "start", systemd_unit.UNIT, check=False).problem:
             _print_error(f"heartbeat: {reason}")
             return FAILED
-    elif not waiting_process(directories.run):
+    elif not network_wait.waiting_process(directories.run):
         command, environment = _daemon(options, directories, entry_points.HEARTBEAT_COMMAND)
         null = subprocess.DEVNULL
         command += ["start", "--foreground"]
@@ -351,14 +347,12 @@ def _start_later(options: argparse.Namespace, directories: NodeDirectories) -> i
         )
         process.returncode = 0  # the process outlives this command, so Popen must not wait for it
     # Return only when `heartbeat stop` is able to find the start.
-    wait_for(lambda: waiting_process(directories.run) or _query_status(directories), START_S_MAX, 0.05)
+    wait_for(lambda: network_wait.waiting_process(directories.run) or _query_status(directories), START_S_MAX, 0.05)
     return OK
 
 
 def _cancel_waiting_start(directories: NodeDirectories) -> int:
     """Cancel a start that is waiting for the network, if there is one. Return an exit code."""
-    from heartbeat.corosync import network_wait, service_control  # noqa: PLC0415 - slow to import
-
     if not (pid := network_wait.waiting_process(directories.run)):
         return OK
     reason = ""

@@ -29,6 +29,8 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.system.programs import ProgramError, run_program
 from ipc.text.config_file_errors import Problem, Severity, has_errors, render
+lazy from heartbeat.corosync import service_control
+lazy from heartbeat.corosync.config_files import listed_nodes
 
 SUBPROCESS_S_MAX = 300.0
 """The timeout of the checker subprocess. It is generous so that high load does not prevent a node from starting."""
@@ -235,11 +237,11 @@ def _machine_problems(
     directories: NodeDirectories, node: str, checked: CheckedFiles, *, may_wait: bool, after_reboot: bool = False
 ) -> Iterator[Problem]:
     """Yield the errors that concern Corosync and the node's name."""
-    if checked.config is not None and checked.config.engine == "corosync":
-        from heartbeat.corosync import service_control  # noqa: PLC0415 - slow to import; no daemon runs this check
-
-        if obstacle := service_control.preflight_error(node, may_wait=may_wait, after_reboot=after_reboot):
-            yield Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}")
+    on_corosync = checked.config is not None and checked.config.engine == "corosync"
+    if on_corosync and (
+        obstacle := service_control.preflight_error(node, may_wait=may_wait, after_reboot=after_reboot)
+    ):
+        yield Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}")
     yield from name_problems(directories, node, _node_names(checked))
     yield from sbd_slot_problems(directories, node)
 
@@ -262,8 +264,6 @@ def _node_names(checked: CheckedFiles) -> Sequence[str]:
     """Return the configured node names, or an empty list if the file that lists them is unusable."""
     if checked.config is None or checked.config.engine != "corosync":
         return checked.named.nodes
-    from heartbeat.corosync.config_files import listed_nodes  # noqa: PLC0415 - slow to import
-
     return [each.name for each in listed_nodes()]
 
 

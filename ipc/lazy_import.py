@@ -1,5 +1,8 @@
 """Import a module only when one of its functions is called. Imports dominate the run time of short commands.
 
+Prefer a `lazy import` statement. This proxy is for modules that a server preloads, and for tables of functions: it
+also defers the import when a function is only named.
+
 Put the real import under `if TYPE_CHECKING:` for type checkers and editors:
 
     if TYPE_CHECKING:

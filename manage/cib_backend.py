@@ -21,6 +21,7 @@ from ipc.tool_error import Failure
 from manage.common.atomic_files import rewrite
 from manage.common.compression import packed, unpacked
 from manage.common.error_conversion import cib_errors_as, client_errors_as
+lazy from ipc.system.node_name import local_node_name
 
 if TYPE_CHECKING:
     from cib import operations, schema
@@ -298,8 +299,6 @@ def query_node(backend: Backend, node: str, request: Request) -> bytes:
 def own_name(backend: Backend) -> str:
     """Return the local node's name, the default target of commands. Raises BackendError on a remote client."""
     if not backend.live:
-        from ipc.system.node_name import local_node_name  # noqa: PLC0415 - slow to import
-
         return local_node_name()
     if controller_connection.is_remote():
         raise BackendError(exit_codes.USAGE, "this machine is not a cluster node: specify a node name")

@@ -25,6 +25,7 @@ from ocf.lib.machine_addresses import why_permanent
 from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
 from ocf.lib.network_reconfiguration import postpone_until_usable
 from ocf.state_file import head_of, read_state, try_write_state, write_state
+lazy from ipc.files.executor_state import running_parameters
 
 _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
@@ -391,8 +392,6 @@ def _adopt(call: Call, wanted: WantedAddress, address: Address) -> bool:
     while the cluster runs it, for example when the interface loses its DHCP lease. Only the executor's state then
     identifies it. The result is also stored on disk, because the boot configuration may add the address again.
     """
-    from ipc.files.executor_state import running_parameters  # noqa: PLC0415 - rarely needed, and slow to import
-
     directories, records = NodeDirectories.from_environment(), _records(call, wanted)
     inherited = directories.state / "inherited-addresses" / records.resource.name
     running = running_parameters(directories, call.instance)

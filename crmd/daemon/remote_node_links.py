@@ -10,7 +10,6 @@ import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
 
 from cib.configuration import nodes
 from cib.document import Document
@@ -25,9 +24,7 @@ from crmd.serving.remote_node_validation import RemoteNodeMessage
 from ipc.access.secret_files import MARK, NoSecret, read_secret
 from ipc.files.node_directories import NodeDirectories
 from lrmd.messages import Operation
-
-if TYPE_CHECKING:
-    from crmd.daemon.remote_node_connector import RemoteNodeConnector
+lazy from crmd.daemon.remote_node_connector import RemoteNodeConnector, UntrustedRemoteNode
 
 
 @dataclass(slots=True)
@@ -102,9 +99,6 @@ class RemoteNodeLinks:
         return self._certificates.get(node, "")
 
     async def _dial(self, effect: OpenLink) -> None:
-        # Imported on demand, because most clusters have no remote nodes.
-        from crmd.daemon.remote_node_connector import RemoteNodeConnector, UntrustedRemoteNode  # noqa: PLC0415
-
         link = effect.link
         self._dialing = self._dialing or RemoteNodeConnector(self._directories.config)
         certificate = self._certificate(link.node)

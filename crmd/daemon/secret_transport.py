@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from crmd.messages import ClientReply, ClientRequest, Failed, InspectNode, Output
 from crmd.secret_sync.messages import (
@@ -19,10 +18,8 @@ from crmd.secret_sync.messages import (
 )
 from crmd.secret_sync.records import Records, SecretRecord
 from ipc.files.node_directories import NodeDirectories
-
-if TYPE_CHECKING:
-    from crmd.secret_sync.encryption import SecretCipher
-    from heartbeat.config.authkeys import AuthKeys
+lazy from crmd.secret_sync.encryption import SecretCipher
+lazy from heartbeat.config.authkeys import AuthKeys, read_authkeys
 
 REPLY_S = 15
 
@@ -42,8 +39,6 @@ class SecretTransport:
 
     def load_keys(self) -> None:
         """Read authkeys, which may have been rotated. This blocks."""
-        from heartbeat.config.authkeys import read_authkeys  # noqa: PLC0415 - see `_cipher`
-
         self._keys = read_authkeys(self._directories.config / "authkeys").keys or self._keys
 
     async def fetch(self, node: str) -> Records:
@@ -77,9 +72,6 @@ class SecretTransport:
 
     @cached_property
     def _cipher(self) -> SecretCipher:
-        # Imported on demand, because many clusters have no secrets.
-        from crmd.secret_sync.encryption import SecretCipher  # noqa: PLC0415
-
         return SecretCipher()
 
     @property

@@ -13,6 +13,7 @@ from contextlib import redirect_stdout, suppress
 from errno import EDQUOT, EFBIG, EIO, ENOSPC
 from posix import _exit
 from typing import NoReturn
+lazy import signal
 
 from cib.errors import CibError
 from crmd.client_errors import ClientError
@@ -278,8 +279,6 @@ def run_main(main: Callable[[], int]) -> int:
         return ended.code if isinstance(ended.code, int) else int(ended.code is not None)
     except KeyboardInterrupt:
         # A calling shell stops its script only if the command dies from the signal.
-        import signal  # noqa: PLC0415 - keeps the startup of tools fast
-
         flush_output(INTERRUPTED)
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.raise_signal(signal.SIGINT)

@@ -13,11 +13,13 @@ import string
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import quote, urljoin
-
-if TYPE_CHECKING:
-    from http.client import HTTPResponse
+lazy import http.client
+lazy import ssl
+lazy from http.client import HTTPResponse
+lazy from http.cookiejar import CookieJar
+lazy from urllib.request import Request
 
 _URL = re.compile(r"(https?)://(\[[^\]]+\]|[^:/?#@]*)(?::(\d{1,5}))?([/?][^#]*)?(?:#.*)?", re.IGNORECASE)
 _CREDENTIALS = re.compile(r"(?<=://)([^/?#]*|[^:/?#\[]*:(?!\d{1,5}[/?#])[^@]*)@")
@@ -113,9 +115,6 @@ def fetch(text: str, limit_s: float, user: str = "", *, follows_redirects: bool 
     The request is sent from the loopback address, because status pages often accept only that address. This also
     ensures that the response cannot come from another node. `user` has the form NAME:PASSWORD.
     """
-    from http.cookiejar import CookieJar  # noqa: PLC0415
-    from urllib.request import Request  # noqa: PLC0415
-
     deadline = time.monotonic() + limit_s
     first = read_url(text)
     cookies = CookieJar()
@@ -149,8 +148,6 @@ def _redirect_target(text: str, response: HTTPResponse) -> str:
 
 def _get(url: Url, headers: dict[str, str], deadline: float) -> tuple[HTTPResponse, Page]:
     """Send one GET request. A body that exceeds the size limit or ends early is returned as far as it was read."""
-    import http.client  # noqa: PLC0415
-
     # The library's own limits, 100 headers of 64 KiB, would reject valid responses. It has no public setting for them.
     vars(http.client).update(_MAXHEADERS=_HEADERS_MAX, _MAXLINE=_PAGE_BYTES)
     with _connection(url, deadline) as connection:
@@ -232,8 +229,6 @@ def _set_timeout(connection: socket.socket, deadline: float) -> None:
 
 
 def _encrypted(plain: socket.socket, host: str) -> socket.socket:
-    import ssl  # noqa: PLC0415
-
     # The monitor checks only that the local server responds, so the certificate is not verified.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False

@@ -10,6 +10,8 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import PurePath
 
+lazy from cryptography import x509
+
 from host.health.failover.node_facts import Certainty, ResourceFacts, Unmet
 from ipc.system.programs import run_program
 from ocf.lib.run_program import SYSTEM_PATH
@@ -103,8 +105,6 @@ class Requirements:
         """Require a TLS key or certificate that a configuration file names, possibly in an inactive section."""
         if not self.file(path, "if-different", reader):
             return
-        from cryptography import x509  # noqa: PLC0415 - most inspections do not need this slow import
-
         with suppress(ValueError):  # a key, or a directory of certificates
             end = x509.load_pem_x509_certificate(self.read(path).encode(errors="replace")).not_valid_after_utc
             if end < datetime.now(UTC):
