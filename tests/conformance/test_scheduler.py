@@ -8,6 +8,8 @@ from tests.conformance.recordings import SCHEDULER, needs_scheduler_cases, sched
 from tests.conformance.scheduler_comparison import differences
 
 MEANT = {
+    "date-2": (["exp"], "the scheduler asks to run again when a date_spec rule can change"),
+    "date-3": (["exp"], "as in date-2"),
     "migrate-fail-4": (
         ["summary", "exp"],
         "nothing but a clock could tell that the target's failed migrate_from and its stop belong to this journey and "
