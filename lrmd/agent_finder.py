@@ -17,7 +17,6 @@ from lrmd.classes.service import ServiceClass
 from lrmd.classes.stonith import StonithClass
 from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
-from lrmd.systemd import start_permits
 
 _ALIAS = "service"
 """The class that is an alias for lsb and systemd."""
@@ -58,7 +57,7 @@ class AgentFinder:
         """Return the command that performs a resource operation.
 
         If no process needs to run, return the operation's result directly. Raise `AgentNotFound` or `SecretMissing` if
-        the operation cannot run. Preparing a start opens the start guards of the resource's units.
+        the operation cannot run. Health checks prepare operations that they never run, so this must change nothing.
         """
         if MARK in operation.parameters.values():
             operation = self.with_secrets(operation)
@@ -66,7 +65,6 @@ class AgentFinder:
         if found is None:
             reason = f"the class {operation.agent.standard!r} is not supported. Use one of {', '.join(RUN)}"
             raise AgentNotFound(operation.agent, reason)
-        start_permits.before_operation(operation)
         return found.prepare(operation)
 
     def with_secrets(self, operation: Operation) -> Operation:

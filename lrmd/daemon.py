@@ -77,6 +77,7 @@ from lrmd.metadata_cache import LIMIT_S, MetadataCache, is_metadata_run
 from lrmd.saved_secrets import SavedSecrets
 from lrmd.saved_state_files import RunDirectory
 from lrmd.supervisor_link import SupervisorLink
+from lrmd.systemd import start_permits
 from lrmd.target_watcher import TargetWatcher
 from lrmd.unit_advice import request_advice, split_advice
 from lrmd.watch_lines import request_watch_lines, split_watch_lines
@@ -496,6 +497,7 @@ class ExecutorDaemon:
                 operation = msgspec.structs.replace(operation, action="reload")
             operation = self._secrets.fill(self._noted[effect.run_id], operation, effect.secrets_since)
             prepared = self._prepare(self._containers.with_mounts(operation))
+            start_permits.before_operation(operation)
             if isinstance(prepared, ImmediateResult):
                 answer = AgentExited(
                     effect.run_id, prepared.exit_code, output=prepared.output, started_at=now, ended_at=now

@@ -18,6 +18,7 @@ from lrmd.agent_finder import AgentFinder
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.exit_code_mapping import SCRIPTS, to_ocf
 from lrmd.messages import OcfExit, Operation, OperationStatus
+from lrmd.systemd import start_permits
 from lrmd.systemd.drop_in import PAST_THE_CLUSTER
 from ocf.lib.program_output import read_until_exit
 
@@ -68,6 +69,7 @@ def run_agent_locally(operation: Operation, file: str = "") -> LocalAgentResult:
             return LocalAgentResult(how.exit_code, OperationStatus.DONE, "", how.output.encode())
         if operation.action not in _STATELESS_ACTIONS:
             finder().provide_state_directory()
+        start_permits.before_operation(operation)
         ran = _run(how, operation.timeout_ms)
         if how.standard not in SCRIPTS or ran.status is not OperationStatus.DONE:
             return ran

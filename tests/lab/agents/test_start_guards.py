@@ -32,6 +32,8 @@ def test_guard_and_the_ways_to_lift_it(tmp_path):
         shell("systemctl enable shop")
         machine.configure("property stonith-enabled=false\nprimitive shop systemd:shop meta target-role=Stopped")
         wait_until(is_open=False)
+        shell("crm cluster health; crm cluster drill; crm --dry-run resource start shop; true")
+        assert not can_start()
         for lift, restore in (
             ("maintenance on", "maintenance off"),
             ("resource unmanage shop", "resource manage shop"),

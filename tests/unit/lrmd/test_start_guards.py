@@ -1,14 +1,17 @@
 """The files of start guards. tests/lab/agents/test_start_guards.py checks their effect on a real systemd."""
 
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from ipc.system import start_guard_files
 from ipc.system.programs import ProgramResult
+from lrmd.classes.agent_class import AgentNotFound
 from lrmd.messages import AgentName, Operation
 from lrmd.systemd import drop_in, fstab_guards, start_guards, start_permits
 from lrmd.systemd.guard_list import GuardedDisk, GuardedUnit, GuardList
+from manage.agents.agent_process import finder
 from ocf.lib.fstab import FstabEntry
 from ocf.lib.mounts import parse_mountinfo
 
@@ -36,6 +39,16 @@ def test_units_of_the_machine_and_invalid_names_are_not_guarded(unit):
 def test_a_missing_packaged_unit_is_not_guarded():
     start_guards.install(GuardList((GuardedUnit("httpd.service", is_resource=False),)))
     assert start_guard_files.guarded_units() == []
+
+
+@pytest.mark.parametrize(("action", "is_permitted"), [("start", False), ("stop", True)])
+def test_preparing_an_operation_for_a_health_check_leaves_the_permit_alone(action, is_permitted):
+    permit, _ = start_permits.permit_paths("web.service")
+    if is_permitted:
+        permit.touch()
+    with suppress(AgentNotFound):
+        finder().prepare(Operation("r", AgentName("systemd", "", "web"), action, 0, 1000, {}))
+    assert permit.exists() == is_permitted
 
 
 def test_a_read_only_run_directory_does_not_prevent_a_start(monkeypatch):
