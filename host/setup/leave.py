@@ -33,6 +33,7 @@ def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
         raise ProcedureError(f"{name} is the only node and cannot leave: run 'crm cluster stop' to stop the cluster")
     if not force:
         refuse_loss_of_fencing(context.backend.parsed(), [name])
+        refuse_loss_of_majority(context, [name])
     require_approval(context, f"Move all resources off {name} and remove it from the cluster permanently?")
     on_corosync = local_corosync.is_engine()
     if on_corosync:
@@ -49,6 +50,23 @@ def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
         change_files(context, RemoveNode(name))
     leave_cluster(NodeDirectories.from_environment())
     context.info(f"{name} has left the cluster")
+
+
+def refuse_loss_of_majority(context: ProcedureContext, names: list[str]) -> None:
+    """Raise ProcedureError if too few of the remaining nodes are online to store the removal of running nodes.
+
+    The commit would fail too, but only after the resources have moved.
+    """
+    members = set(context.backend.client().state().members) if context.backend.live else set()
+    remaining = set(voters(context.backend.parsed()))
+    for name in names:
+        remaining.discard(name)
+        if name in members and 2 * len(remaining & members) <= len(remaining):
+            offline = ", ".join(sorted(remaining - members))
+            raise ProcedureError(
+                f"without {name}, the online nodes would not be a majority, so nothing was changed: "
+                f"start or remove {offline} first"
+            )
 
 
 def evacuate_node(context: ProcedureContext, name: str, force: bool) -> None:

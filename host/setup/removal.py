@@ -35,7 +35,7 @@ from host.joining.node_removal import (
 from host.joining.remote_node_admission import remote_names
 from host.joining.setup_steps import warn_offline_nodes
 from host.retrying import MEMBERSHIP_CHANGING, retry
-from host.setup.leave import change_files, evacuate_node, leave_as_member
+from host.setup.leave import change_files, evacuate_node, leave_as_member, refuse_loss_of_majority
 from host.setup.machine_state import SetupResult
 from host.setup.remote_nodes import remove_remote_node
 from host.setup.removed_node_keys import lock_out, refuse_second_cluster
@@ -211,6 +211,7 @@ def _check(context: ProcedureContext, names: list[str], *, is_off: bool) -> None
     if context.force:
         return
     refuse_loss_of_fencing(context.backend.parsed(), names)
+    refuse_loss_of_majority(context, names)
     if is_off:
         refuse_second_cluster(context, names)
         return

@@ -163,3 +163,10 @@ def test_an_unreachable_node_that_could_run_alone_is_removed_only_with_force(nod
     assert "could start the resources" in nodes.crm(line, force=True).err
     assert "n2" not in voters(nodes.cluster.controller("n1").document)
     assert not nodes.rotations
+
+
+@pytest.mark.parametrize("line", ["leave -y", "remove -y n3"])
+def test_a_removal_that_the_remaining_nodes_could_not_store_moves_nothing(nodes, line):
+    nodes.stop("n2")
+    assert "start or remove n2 first" in nodes.fails(f"cluster {line}")
+    assert (nodes.cluster.where("on-n1"), nodes.cluster.where("on-n3")) == (["n1"], ["n3"])
