@@ -218,9 +218,10 @@ def forms(attempt: Attempt) -> Verdict:
 
 def _typed(old: Item | None, new: Item) -> dict[str, str]:
     before = old.values if old else {"agent": new.values.get("agent")}
-    return {key: value for key, value in new.values.items() if before.get(key) != value} | (
-        {} if old else {"id": new.name}
-    )
+    changed = {key: value for key, value in new.values.items() if before.get(key) != value}
+    if not any(key.startswith("op.0.") for key in before):  # The form names an operation that does not exist yet.
+        changed = {key.replace("op.0.", "op.monitor."): value for key, value in changed.items()}
+    return changed | ({} if old else {"id": new.name})
 
 
 def rest_api(attempt: Attempt) -> Verdict:

@@ -99,7 +99,7 @@ def test_validation_errors_preserve_input(editor: Editor) -> None:
         (
             "kind=primitive&agent=Dummy",
             {"id": "new", "params+0.name": "strange", "params+0.value": "x=1"},
-            'primitive new Dummy op monitor interval=10s timeout=20s params strange="x=1"',
+            'primitive new Dummy params strange="x=1"',
         ),
         (
             "kind=clone",

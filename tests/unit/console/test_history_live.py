@@ -33,10 +33,10 @@ def test_history_requires_full_read_access(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setattr(session_requests, "HOLDS_S", 0)
     written = time.strftime("%Y-%m-%d %H:%M:%S")
     (tmp_path / "ha-log").write_text(f"{written} n1 x[1] error: only for some\n")
-    (tmp_path / "cib").mkdir()
+    (tmp_path / "state/cib").mkdir(parents=True)
     for number in (5, 6):
         document = WELL.replace('epoch="5"', f'epoch="{number}"')
-        (tmp_path / "cib" / f"cib-{number}.raw").write_text(document)
+        (tmp_path / f"state/cib/cib-{number}.raw").write_text(document)
 
     async def play() -> None:
         async with house(tmp_path, limited(READS_ALL), ALICE) as here, here.browser() as browser:

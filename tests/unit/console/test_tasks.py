@@ -72,7 +72,7 @@ def test_patching_takes_four_clicks_there_and_back(console: Served, window: Wind
 )
 def test_routine_tasks(console: Served, window: Window, controls: list[str], says: str) -> None:
     window.resize(DESK)
-    window.wait_for("No critical problems")
+    window.wait_for("Cluster is healthy")
     clicks(window, *controls)
     window.wait_for(says)
 

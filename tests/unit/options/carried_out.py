@@ -317,7 +317,7 @@ def how_often_a_node_is_asked_for_a_resource_that_was_stopped_there(setting):
 
 @effect("cluster", "cancel-removed-actions", {None: [0], "false": [0, 10, 20]})
 def when_a_monitor_runs_that_was_removed(setting):
-    cluster = Watched(f"{UNFENCED} {setting}; {A}").up()
+    cluster = Watched(f"{UNFENCED} {setting}; {A} meta default-monitor=false").up()
     cluster.change(Request("delete", xpath="//op"))
     cluster.run(20_000)
     return cluster.times("monitor a")
@@ -433,7 +433,7 @@ def when_a_resource_is_monitored_every_ten_seconds(setting):
     return when_a_resource_is_monitored(f"interval=10s {setting}")
 
 
-@effect("operation", "role", {None: ["n3"], "Started": ["n3"], "Stopped": ["n1", "n2"]})
+@effect("operation", "role", {None: ["n3"], "Started": ["n3"], "Stopped": ["n1", "n2", "n3"]})
 def where_a_resource_is_monitored(setting):
     cluster = Watched(f"{UNFENCED}; {A} {setting}; {ON_N3}").up()
     return sorted(asked.split()[-1] for _, asked in cluster.asked if asked.startswith("monitor a"))
