@@ -53,7 +53,7 @@ def check_fencing(document: Document) -> Iterable[Report]:
     if not fencing.devices or not names:
         return
     for device in fencing.devices:
-        yield from _check_names(device, [*names, *remote_nodes(document)])
+        yield from _check_names(device, fencing.devices, [*names, *remote_nodes(document)])
     yield from _check_levels(document, names)
     yield from _check_use(fencing.devices, fencing.levels, names)
     for name in names:
@@ -104,13 +104,16 @@ def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
     return [name for name in names if hosts is None or any(is_same_node(host, name) for host in hosts)]
 
 
-def _check_names(device: Device, names: list[str]) -> Iterable[Report]:
+def _check_names(device: Device, devices: tuple[Device, ...], names: list[str]) -> Iterable[Report]:
     """Warn about unknown nodes in a device's host list. A misspelt name leaves the real node without a device."""
     if configured_check(device) != "static-list":
         return
     for named in static_names(device):
         if not any(is_same_node(named, name) for name in names):
-            text = f"the device is configured to fence '{named}', but no node has this name{did_you_mean(named, names)}"
+            # A node that has a device is not the intended one. The name may be that of a removed node.
+            listed = {name for each in devices for name in static_names(each)}
+            hint = did_you_mean(named, [name for name in names if not any(is_same_node(each, name) for each in listed)])
+            text = f"the device is configured to fence '{named}', but no node has this name{hint}"
             yield Report("fencing.host", "warning", text, "primitive", device.id)
 
 
@@ -138,8 +141,9 @@ def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], n
         text = ""
         if not reached:
             text = (
-                "the device cannot fence any node. Correct its pcmk_host_list or pcmk_host_map: run 'crm "
-                f"configure edit {device.id}'"
+                "the device cannot fence any node. If its node was removed, run "
+                f"'crm configure delete --force {device.id}'. If the node's name is misspelt, correct pcmk_host_list "
+                "or pcmk_host_map"
             )
         elif not any(_is_used(device, levels_of[name]) for name in reached):
             text = (

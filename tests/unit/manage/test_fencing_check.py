@@ -141,6 +141,12 @@ def test_names_that_a_heartbeat_plugin_cannot_match_are_reported() -> None:
     assert "receive node names in lower case" in report
 
 
+def test_the_device_of_a_removed_node_is_not_offered_another_node() -> None:
+    text = " ".join(told(BOTH + device("spare", pcmk_host_list="node3")))
+    assert "did you mean" not in text
+    assert "If its node was removed, run 'crm configure delete --force spare'" in text
+
+
 def test_device_without_targets_is_reported() -> None:
     stranger = device("spare", pcmk_host_list="node7")
     assert any(
