@@ -6,7 +6,9 @@ import re
 
 import pytest
 
+from console.privileged import wizard_preparation
 from crmd.messages import CleanupResource, ConfirmFenced
+from manage.wizards.postgresql_checks import Checked
 from tests.unit.console.chromium import DESK, PHONE, Window
 from tests.unit.console.clusters import LOST, SICK, cluster, node
 from tests.unit.console.served import Served
@@ -86,7 +88,9 @@ def test_a_value_is_changed_by_five_clicks_and_its_field(console: Served, window
     assert 'value="192.0.2.9"' in console.here.controller.document
 
 
-def test_a_new_cluster_is_asked_for_fencing_first_and_has_it_after_five_clicks(console: Served, window: Window) -> None:
+def test_a_new_cluster_is_asked_for_fencing_first_and_has_it_after_five_clicks(console, window, monkeypatch) -> None:
+    stored = {}
+    monkeypatch.setattr(wizard_preparation, "_store_device_secrets", lambda values: stored.update(values) or Checked())
     window.resize(DESK)
     console.change(
         re.sub("<resources>.*</constraints>", "<resources/><constraints/>", cluster(node(1) + node(2)), flags=re.S)
@@ -96,3 +100,5 @@ def test_a_new_cluster_is_asked_for_fencing_first_and_has_it_after_five_clicks(c
     clicks(window, "Preview", "Apply")
     window.wait_for("Done")
     assert all(f'<primitive id="fence-{name}"' in console.here.controller.document for name in ("n1", "n2"))
+    assert stored == {"fence-n1/password": "secret", "fence-n2/password": "secret"}
+    assert '"secret"' not in console.here.controller.document

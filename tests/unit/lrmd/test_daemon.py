@@ -531,7 +531,7 @@ def test_results_list_restart_parameters_from_cached_metadata(tmp_path: Path) ->
             log = reloading_agent(tmp_path, "1.1", "reload-agent")
             results = [await node.run(test_type("Reloading"), action) for action in ("monitor", "start", "stop")]
             told = [result.traits for result in results]
-            assert told == [AgentTraits(("file",), (), ("file",)), AgentTraits(("file",), (), ("file",)), None]
+            assert told == [AgentTraits(("file",), (), ("file",), ""), AgentTraits(("file",), (), ("file",), ""), None]
             assert sorted(log.read_text(encoding="utf-8").split()) == ["meta-data", "monitor", "start", "stop"]
 
     run(body())
@@ -553,7 +553,7 @@ def test_reload_uses_the_agents_action_even_after_an_executor_restart(
             while (result := await node.expect(Finished)).operation.action == "start":
                 pass  # the replaced executor may have died before it read that this result is known
             assert (result.operation.action, result.exit_code) == ("reload-agent", OcfExit.OK)
-            assert result.traits == AgentTraits(("file",), (), ("file",))
+            assert result.traits == AgentTraits(("file",), (), ("file",), "")
             assert [line for line in log.read_text(encoding="utf-8").split() if line.startswith("reload")] == [action]
 
     run(body())
@@ -609,7 +609,9 @@ def test_device_metadata_is_fetched_on_start_but_not_on_probe(
             device = AgentName("stonith", "", "fence_lab")
             assert (await node.run(device, "monitor")).traits is None
             assert not log.exists()
-            assert (await node.run(device, "start", {"password": "x"})).traits == AgentTraits(None, ("password",))
+            assert (await node.run(device, "start", {"password": "x"})).traits == AgentTraits(
+                None, ("password",), advice=""
+            )
             assert sorted(log.read_text(encoding="utf-8").split()) == ["action=metadata", "action=monitor"]
 
     run(body())
