@@ -12,7 +12,8 @@ from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation
 
-REPAIR_MS = 90_000
+REPAIR_MS = 200_000
+"""Late enough for a restarted peer on Corosync, which has no lease, to fence the node."""
 
 
 def change(name):

@@ -85,7 +85,8 @@ def test_the_last_node_of_a_pair_needs_force_for_changes_after_a_stall():
 
 
 def test_survivors_lose_quorum_if_the_peer_could_have_started_alone_during_the_stall():
-    assert stalled_with_a_node_down("pair", 150_000) == (True, False)
+    """The service keeps running, because the peer would have had to fence this node first."""
+    assert stalled_with_a_node_down("pair", 150_000) == (False, False)
 
 
 @pytest.mark.parametrize("stall_ms", [11_600, 12_000, 13_000])

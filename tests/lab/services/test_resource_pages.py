@@ -39,7 +39,7 @@ def site(formed: Site) -> Iterator[Site]:
 
 def paste(site: Site, example: Block) -> str:
     """Run an example on node1, wait until the cluster is idle, and return the output."""
-    script = f"export EDITOR='sed -i s/timeout=20s/timeout=25s/'\n{example.text}"
+    script = f"export EDITOR=\"sed -i '1s/IPaddr2/& description=edited/'\"\n{example.text}"
     output = site.configure(example) if example.language == "crm" else site.transcript(script)
     site.settle()
     return output

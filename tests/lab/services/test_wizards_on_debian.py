@@ -55,6 +55,8 @@ def site(formed: Site) -> Iterator[Site]:
     formed.wait_online()
     formed.do("crm --wait configure property stop-all-resources=true")
     formed.do("crm --force --wait configure load replace -; crm resource cleanup", stdin=before)
+    # Without their resources, the enabled units would start at the next test's reboot.
+    formed.everywhere("for unit in apache2 nginx haproxy postgresql; do systemctl disable --now $unit || true; done")
     assert formed.lab.double_mounts == []
 
 

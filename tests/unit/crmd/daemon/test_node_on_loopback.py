@@ -163,8 +163,8 @@ def test_crm_history_shows_actions_and_reasons(node: Node) -> None:
         return shell(node, "history", *words)
 
     wait_for("a transition is complete", lambda: "complete" in told("transitions"))
-    # Not always 1: the DC may have decided about its empty configuration before haresources was imported.
-    listed = re.fullmatch(r" +(\d+)  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
+    # An earlier transition ends when the probe reports the agent's advised timeouts.
+    listed = re.search(r" +(\d+)  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
     assert listed
     assert told("explain", listed[1], "web_site").startswith("web_site will start on n1 because")
     assert f"web_site_start_0 on n1 [order transition={listed[1]} " in told("transition", "log")
