@@ -39,6 +39,8 @@ BUNDLE_HOST = "CRM_meta_bundle_host"
 """The attribute that gives the container's host in operations of a bundle's connections."""
 START_RETRY = "start_retry"
 """The meta attribute that marks a `clear_failcount` as the retry of a failed start."""
+NODE_JOBS_MAX = 64
+"""The maximum number of operations in flight per node. It matches the executor, and bounds the work per event."""
 
 
 class Busy(NamedTuple):

@@ -17,6 +17,7 @@ from pengine.incremental.resources_in_desired_state import may_skip_settled
 from pengine.working_set.cluster_model import Cluster, Node
 
 _NODE_TASKS = ("stonith", "do_shutdown")
+_ACTIVATING_TASKS = ("start", "promote", "migrate_to", "migrate_from")
 
 
 def without_in_flight_conflicts(
@@ -27,11 +28,12 @@ def without_in_flight_conflicts(
     """
     if not busy:
         return graph
+    shares_room = cluster.options.placement_strategy != "default"  # an operation may be freeing capacity
+    is_coupled = (shares_room or not may_skip_settled(cluster)) and not _is_giving_up(graph, cluster)
     held: set[str] = set()
     for one in busy:
-        component = _component_of(one.resource, cluster, components)
-        shares_room = cluster.options.placement_strategy != "default"  # an operation may be freeing capacity
-        if component is None or components.ambiguous or shares_room or not may_skip_settled(cluster):
+        component = component_of(one.resource, cluster, components)
+        if component is None or components.ambiguous or is_coupled:
             return msgspec.structs.replace(graph, synapses=())
         held.add(component.name)
     nodes = {one.node for one in busy}
@@ -55,7 +57,19 @@ def without_in_flight_conflicts(
     return msgspec.structs.replace(graph, synapses=_without(graph.synapses, waiting))
 
 
-def _component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
+def _is_giving_up(graph: Graph, cluster: Cluster) -> bool:
+    """Return whether a partition only stops resources, because it has neither quorum nor fencing.
+
+    No result can change that plan, and the other partition relies on each stop's being on time
+    (see `pengine.isolated_stops`).
+    """
+    if cluster.quorate or cluster.options.fencing_enabled:
+        return False
+    actions = (action for synapse in graph.synapses for action in synapse.actions)
+    return not any(action.kind != PSEUDO_EVENT and action.task in _ACTIVATING_TASKS for action in actions)
+
+
+def component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
     """Return the component (set of resources linked by constraints) that a resource belongs to.
 
     A resource that is generated for a bundle belongs to the bundle's component. A guest node's connection belongs to
@@ -81,7 +95,7 @@ def _waits(
     action: Action, cluster: Cluster, components: Components, held: Collection[str], nodes: Collection[str]
 ) -> bool:
     if action.resource is not None:
-        component = _component_of(action.resource.id, cluster, components)
+        component = component_of(action.resource.id, cluster, components)
         return component is None or component.name in held
     return action.kind != CRM_EVENT or action.task not in _NODE_TASKS or action.node_name in nodes
 

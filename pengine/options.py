@@ -43,6 +43,7 @@ class Options(msgspec.Struct):
     cluster_name: str
     cluster_delay: str
     batch_limit: int
+    node_action_limit: int
     migration_limit: int
     health_strategy: str
     health_base: int
@@ -80,6 +81,7 @@ def options_of(values: Mapping[str, str], *, halts_before_takeover: bool = False
         cluster_name=options.text("cluster-name"),
         cluster_delay=options.duration("cluster-delay"),
         batch_limit=max(0, options.integer("batch-limit")),
+        node_action_limit=options.integer("node-action-limit"),
         migration_limit=options.integer("migration-limit"),
         health_strategy=options.word("node-health-strategy"),
         health_base=options.score("node-health-base"),

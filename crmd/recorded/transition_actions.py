@@ -11,7 +11,7 @@ from ipc.immediate_monitor import ENABLED_META
 from ipc.operation_advice import agent_key, merge_advice, parse_advice
 from ipc.text.integer_parsing import is_number
 from lrmd.messages import AgentName, Finished, Operation
-from pengine.graph import CRM_EVENT, RSC_OP, Action, Graph
+from pengine.graph import CRM_EVENT, NODE_JOBS_MAX, RSC_OP, Action, Graph
 
 __all__ = ["RSC_OP", "TransitionKey", "action_timeout_ms", "is_cancel", "migration_nodes", "operation_of"]
 
@@ -19,8 +19,6 @@ META = "CRM_meta_"
 SHUTDOWN_LOCK = META + "shutdown_lock"
 """The meta attribute of a stop that locks its resource to the node. Its value is the time of the lock."""
 _NOT_PARAMETERS = ("crm_feature_set",)
-NODE_JOBS_MAX = 64
-"""The maximum number of operations in flight per node. It matches the executor, and bounds the work per event."""
 DEFAULT_TIMEOUT_MS = 20_000
 """Pacemaker's default for an operation without a timeout."""
 

@@ -5,7 +5,7 @@ from msgspec import structs
 
 from cib.property_requests import set_property
 from crmd.events import FromHeartbeat
-from crmd.messages import ApplyCib
+from crmd.messages import ApplyCib, UpdateAttribute
 from heartbeat.messages import NodesEmptying
 from lab.simulator.scripted_cluster import SETTINGS, Stage
 from tests.unit.crmd.stack import cib, dummy, option
@@ -98,3 +98,43 @@ def test_resource_in_maintenance_on_a_lost_node_does_not_start_when_maintenance_
     cluster.run(60_000)
     cluster.ask(others[0], ApplyCib(2, (set_property("maintenance-mode", "false"),)))
     assert seconds_until_started(cluster, "db") == [None]
+
+
+def on_n1(*names):
+    pins = (f'<rsc_location id="{name}-home" rsc="{name}" node="n1" score="100"/>' for name in names)
+    return "".join(pins)
+
+
+def isolate_n1_and_abort(resources, constraints):
+    """Isolate n1, abort its transition during the stops, and return when each resource stops there and starts again."""
+    content = cib(*resources).replace("<constraints/>", "<constraints></constraints>")
+    content = content.replace("</constraints>", f"{constraints}</constraints>")
+    cluster = Stage("n1", "n2", "n3", cib=content, settings=structs.replace(SETTINGS, waits_for_stops=True))
+    cluster.boot(*cluster.names)
+    cluster.install(*cluster.names)
+    cluster.settle()
+    cluster.results["n1", "slow", "stop"] = (-1, 80_000)
+    cluster.results["n1", "web", "stop"] = (-1, 3000)
+    cluster.install("n1", lost=("n2", "n3"))
+    cluster.install("n2", "n3", lost=("n1",))
+    cluster.run(1000)
+    cluster.ask("n1", UpdateAttribute(1, "n1", "load", "high", "reboot"))
+    places = []
+    for _ in range(300):
+        cluster.run(1000)
+        places.append(cluster.where("app"))
+    assert (places[0], len(places[-1])) == (["n1"], 1)
+    assert all(len(each) <= 1 for each in places)
+    return places.index([])
+
+
+GROUP = f'<group id="g">{stopping_in("app", 5)}{stopping_in("web", 5)}</group>'
+
+
+def test_an_unrelated_slow_stop_does_not_delay_the_isolated_node():
+    assert isolate_n1_and_abort([GROUP, stopping_in("slow", 90)], on_n1("g", "slow")) < 10
+
+
+def test_the_wait_allows_for_a_slow_stop_in_the_same_component():
+    together = '<rsc_colocation id="c" rsc="slow" with-rsc="g" score="INFINITY"/>'
+    assert isolate_n1_and_abort([GROUP, stopping_in("slow", 90)], on_n1("g") + together) > 70

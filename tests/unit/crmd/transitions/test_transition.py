@@ -3,10 +3,9 @@
 from crmd.dc.in_flight_load import PROBES_MAX, Load, limits_of
 from crmd.dc.transition import ACTION_TIMER, Completed, Fire, Progress, Transition
 from crmd.outbox import Outbox, take
-from crmd.recorded.transition_actions import NODE_JOBS_MAX
 from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
-from pengine.graph import CRM_EVENT, PSEUDO_EVENT, RSC_OP, Action, Busy, Graph, ResourceRef, Synapse
+from pengine.graph import CRM_EVENT, NODE_JOBS_MAX, PSEUDO_EVENT, RSC_OP, Action, Busy, Graph, ResourceRef, Synapse
 
 T0 = Milliseconds(0)
 
