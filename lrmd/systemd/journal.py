@@ -3,17 +3,15 @@
 Source: journalctl(1), systemd.journal-fields(7).
 """
 
-import re
 from collections.abc import Sequence
 
+from ipc.access.secret_masking import masked_text
 from ipc.system.programs import ProgramError, run_program
 
 LINES_MAX = 4
 _LINE_CHARACTERS_MAX = 1000
 _ASKING_S = 2.0
 _BEGINNING = ("Starting ", "Started ")
-_SECRET = re.compile(r"""((?:passw|pwd|secret|token)\w*=)(?:"[^"]*"|'[^']*'|\S+)|(://[^\s/:@]*:)[^\s/]+(?=@)""", re.I)
-"""Matches passwords. The journal is restricted to root, but these lines are stored in the CIB."""
 
 
 def recent_messages(units: Sequence[str], since: float) -> str:
@@ -38,7 +36,7 @@ def _query(*arguments: str) -> str:
 
 
 def summarise(printed: str) -> str:
-    """Join the last few distinct lines, masking passwords of the forms `password=…` and `//user:…@`."""
-    lines = (_SECRET.sub(r"\1\2****", " ".join(line.split())[:_LINE_CHARACTERS_MAX]) for line in printed.splitlines())
+    """Join the last few distinct lines. Mask passwords, because only root may read the journal itself."""
+    lines = (masked_text(" ".join(line.split())[:_LINE_CHARACTERS_MAX]) for line in printed.splitlines())
     told = list(dict.fromkeys(line for line in lines if line and not line.startswith(_BEGINNING)))
     return " | ".join(told[-LINES_MAX:])

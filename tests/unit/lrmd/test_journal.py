@@ -13,9 +13,10 @@ def test_last_lines_are_reported_without_duplicates():
 @pytest.mark.parametrize(
     ("line", "told"),
     [
-        ("can't connect: host=db PASSWORD=swordfish port=1", "can't connect: host=db PASSWORD=**** port=1"),
-        ("--api-token='sword fish' refused", "--api-token=**** refused"),
-        ("postgresql://shop:sword@fish@db/shop is down", "postgresql://shop:****@db/shop is down"),
+        ("can't connect: host=db PASSWORD=swordfish port=1", "can't connect: host=db PASSWORD=****** port=1"),
+        ("mysql -uroot -pSword-1 failed", "mysql -uroot -p****** failed"),
+        ("--api-token='sword fish' refused", "--api-token=****** refused"),
+        ("postgresql://shop:sword@fish@db/shop is down", "postgresql://shop:******@db/shop is down"),
         ("password authentication failed at http://db:80/a@b", "password authentication failed at http://db:80/a@b"),
     ],
 )
