@@ -18,6 +18,7 @@ from cib.values.validation_reports import Report
 from crmd.client import ClientError
 from crmd.recorded.fencer_adapter import SELF_FENCING
 from ipc.agent_classes import WITH_PARAMETERS
+from lrmd.systemd.resource_units import UNIT_CLASSES, units_of
 from manage.agents.metadata import (
     AgentMetadata,
     agent_types,
@@ -298,12 +299,13 @@ def _is_general(name: str, standard: str) -> bool:
 
 _MOUNT = ("Filesystem", "directory")
 """A shared mount point is only a warning, because separate resources may use it on different nodes."""
+_UNIT = ("systemd", "unit")
 MetadataLookup = Callable[[str, str, str], AgentMetadata | None]
 """A function that returns an agent's metadata, given its class, provider and type."""
 
 
 def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] | None = None) -> list[Report]:
-    """Report primitives that share the value of a parameter that their agent declares unique.
+    """Report primitives that share the value of a parameter that their agent declares unique, or a systemd unit.
 
     If `changed` is given, only the primitives that it names are checked.
     """
@@ -311,6 +313,8 @@ def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] |
     kinds = {each.kind for each in found if changed is None or each.id in changed}
     holders: dict[tuple[str, str, str], list[str]] = {}
     for each in found:
+        if each.standard in UNIT_CLASSES and not each.is_in_bundle:
+            holders.setdefault((*_UNIT, *units_of(each.standard, each.kind)), []).append(each.id)
         if each.standard != "ocf" or each.kind not in kinds:
             continue  # Scripts have no such metadata, and fence devices may share hardware.
         metadata = known(each.standard, each.provider, each.kind)
@@ -329,18 +333,22 @@ def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] |
 class _Agent:
     """The agent of a primitive, and the parameters that it gets."""
 
-    __slots__ = ("id", "kind", "provider", "standard", "values")
+    __slots__ = ("id", "is_in_bundle", "kind", "provider", "standard", "values")
 
     def __init__(self, cib: Element, element: Element) -> None:
         template = find_by_id(cib, element.get("template", "")) if element.get("template") else None
         source = element if template is None else template
         self.id = element.get("id", "")
+        self.is_in_bundle = next(element.iterancestors("bundle"), None) is not None
         self.standard, self.provider, self.kind = (source.get(name, "") for name in ("class", "provider", "type"))
         self.values = values_of([element] if template is None else [element, template], "instance_attributes")
 
 
 def _report(parameter: tuple[str, str], value: str, names: list[str]) -> Report:
     text = f"{parameter[1]}={value} is also used by {', '.join(names[:-1])}"
+    if parameter == _UNIT:
+        text = f"{value} is also managed by {', '.join(names[:-1])}. To run a unit on several nodes, clone one resource"
+        return Report("agent.unique", "error", text, "primitive", names[-1])
     if parameter == _MOUNT:
         return Report(
             "agent.unique",

@@ -145,3 +145,8 @@ def test_a_mistyped_setting_needs_force_only_when_it_is_new(make_nodes, line, er
     assert error in nodes.fails(line)
     nodes.succeeds(line, force=True)
     nodes.succeeds("configure primitive other ocf:pacekeeper:Dummy meta owner=1.5s op monitor interval=2.0s")
+
+
+def test_two_resources_cannot_manage_the_same_unit(make_nodes):
+    nodes = make_nodes(UNFENCED, "primitive web systemd:nginx")
+    assert "nginx.service is also managed by web" in nodes.fails("configure primitive other systemd:nginx.service")
