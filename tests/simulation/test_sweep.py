@@ -94,6 +94,7 @@ def test_effect_that_no_step_justifies_is_detected(steps, command, harm):
 
 def test_missing_monitor_is_detected():
     case = after("primitive idle")
+    assert case.admin.crm("resource meta app set default-monitor false")
     assert case.admin.cibadmin(Request("delete", xpath="//primitive[@id='app']/operations"))
     assert harms(case) == {Harm.UNMONITORED}
 
