@@ -33,6 +33,8 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
         _reset(session, target, found)
     elif found.unknown and replace(found, unknown=[]).is_good:
         raise CommandError(f"fencing could not be checked for {', '.join(found.unknown)}")
+    elif not found.answers and found.unasked:
+        raise CommandError("fencing could not be checked, because no node ran the test")
     elif not found.is_good:
         raise CommandError("fencing does not work as configured")
 
