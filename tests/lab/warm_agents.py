@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.lab import released
 from tests.lab.agent_room import ROOT, Result, Room
 
 SERVER = """
@@ -72,8 +73,9 @@ class WarmAgents:
 
 @contextmanager
 def warm_agents(place: Room, source: Path = ROOT, prelude: str = "") -> Iterator[WarmAgents]:
-    """Run the agents of a source tree in a sandbox until the context ends. The Python code `prelude` runs first."""
-    words = [*place.enter(), sys.executable, "-c", prelude + SERVER]
+    """Run the agents of this checkout or a release in a sandbox. The Python code `prelude` runs first."""
+    python = sys.executable if source == ROOT else str(released.libraries() / "bin/python")
+    words = [*place.enter(), python, "-c", prelude + SERVER]
     environ = {**os.environ, "PYTHONPATH": str(source), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(
         words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environ, cwd="/"

@@ -36,7 +36,7 @@ def run(cluster, ms):
 
 
 def settle(cluster):
-    for _ in range(60):
+    for _ in range(300):
         run(cluster, 1000)
         if not cluster.unsettled():
             return

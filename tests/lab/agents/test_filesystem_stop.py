@@ -62,7 +62,7 @@ def test_remaining_mounts_are_found_by_any_device_name(here: Room, name: str, ki
     assert here.agent("start", parameters).code == 0
     # somebody unmounted the directory, but not the second place
     here.run(f"mount --bind {here.mnt} {here.path}/other; umount {here.mnt}")
-    assert here.agent("monitor", parameters).code == 7
+    assert "must be unmounted before a node mounts it" in here.agent("monitor", parameters).reason
     assert here.agent("stop", parameters) == (0, "")
     assert here.mounts() == []
 

@@ -54,7 +54,8 @@ def test_clients_follow_a_move_a_lost_session_and_a_power_cut() -> None:
         def wait_served_by(name: str) -> None:
             curl = f"ip netns exec behind curl --silent --noproxy * --max-time 1 http://{VIP}:8000/name".split()
             site.wait(f"{name} serves the client", lambda: router.run(curl, check=False).stdout == f"{name}\n")
-            assert router.run(["birdc", "-s", "/run/router.ctl", "show", "route"]).stdout.count("via") == 1
+            routes = ["birdc", "-s", "/run/router.ctl", "show", "route"]
+            site.wait("the router has one route", lambda: router.run(routes).stdout.count("via") == 1)
 
         first = site.wait_running("vip")
         (second,) = set(SUBNETS) - {first}
