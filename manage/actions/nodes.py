@@ -223,6 +223,16 @@ def standby_value(copy: WorkingCopy, node: Element) -> tuple[str, Lifetime] | No
     return None
 
 
+def set_standby(names: list[str], value: str, copy: WorkingCopy) -> None:
+    """Set the permanent attribute, and remove the transient one that would override it."""
+    for name in names:
+        set_attribute(copy, node_element(copy, name), "standby", value)
+        for pair in copy.cib.xpath(
+            "status/node_state[@uname=$name]/transient_attributes//*[@name='standby']", name=name
+        ):
+            copy.document.remove(pair)
+
+
 def end_standby(backend: Backend, name: str) -> bool:
     """Delete a node's permanent and transient standby attributes. Return whether one existed. Raises ActionError.
 

@@ -10,6 +10,8 @@ from cib.values.attribute_names import base_name
 from manage.effects.prediction import PredictedEffects
 from manage.status.failover_readiness import ServiceFailover, start_risks
 from manage.status.replication_status import ReplicaStatus
+from pengine.status.cluster import read_cluster
+from pengine.working_set.cluster_model import Node
 
 
 class HandoverRisks(Struct, frozen=True):
@@ -48,7 +50,20 @@ def handover_risks(
     starts = planned_starts(effects)
     failing = [remedy.after(text) for text, remedy in start_risks(services, starts, only_certain=True)]
     doubtful = () if failing else (remedy.after(text) for text, remedy in start_risks(services, starts))
-    return HandoverRisks((*failing, *_stale_promotions(effects, replicas)), tuple(doubtful))
+    return HandoverRisks((*failing, *_stale_promotions(effects, replicas), *_last_node(effects)), tuple(doubtful))
+
+
+def _last_node(effects: PredictedEffects) -> Iterator[str]:
+    """Yield a refusal if a change leaves no node for the services, unless it concerns all nodes at once."""
+    if not effects.stays_down or any(map(_can_host, read_cluster(effects.changed.state, effects.at).nodes)):
+        return
+    nodes = read_cluster(effects.unchanged.state, effects.at).nodes
+    if others := [each.name for each in nodes if not _can_host(each)]:
+        yield f"all services would stop, because no other node can run them. Bring {', '.join(others)} online first"
+
+
+def _can_host(node: Node) -> bool:
+    return node.online and not node.standby
 
 
 def _stale_promotions(effects: PredictedEffects, replicas: Collection[ReplicaStatus]) -> Iterator[str]:

@@ -12,6 +12,7 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.confirmations import with_confirmation_flags
 from host.restarting.cluster_services import ClusterServices, all_nodes
 from manage.actions.run_on_nodes import NodeResult
+lazy from host.health.failover.planned import check_handover_before_stop
 
 
 class NodeResults(Struct, frozen=True):
@@ -28,7 +29,10 @@ def start(session: ShellSession, arguments: list[str]) -> None:
 @with_confirmation_flags
 def stop(session: ShellSession, arguments: list[str]) -> None:
     """Stop the cluster software if that is safe."""
-    _services(session).start_or_stop("stop", selected_nodes(session, arguments))
+    nodes = selected_nodes(session, arguments)
+    if not session.force:
+        check_handover_before_stop(nodes)
+    _services(session).start_or_stop("stop", nodes)
 
 
 @with_confirmation_flags

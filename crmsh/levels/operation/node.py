@@ -27,6 +27,7 @@ from manage.actions.nodes import (
     node_element,
     set_attribute,
     set_maintenance,
+    set_standby,
 )
 from manage.cib_backend import own_name
 from manage.configuration.working_copy import WorkingCopy
@@ -120,7 +121,7 @@ def standby(session: ShellSession, arguments: list[str]) -> None:
     for name in names:
         node_element(copy, name)
     warn_about_switchover(session, copy, "", names.__contains__)
-    check_destinations(session, partial(_set_standby, names, "on"))
+    check_destinations(session, partial(set_standby, names, "on"))
     for name in names:
         if lifetime == "reboot" and not session.backend.live:
             node = node_element(copy, name)
@@ -133,16 +134,6 @@ def standby(session: ShellSession, arguments: list[str]) -> None:
     session.goals = [Goal(Wanted.EVACUATED, node=name) for name in names]
 
 
-def _set_standby(names: list[str], value: str, copy: WorkingCopy) -> None:
-    """Set the permanent attribute, and remove the transient one that would override it."""
-    for name in names:
-        set_attribute(copy, node_element(copy, name), "standby", value)
-        for pair in copy.cib.xpath(
-            "status/node_state[@uname=$name]/transient_attributes//*[@name='standby']", name=name
-        ):
-            copy.document.remove(pair)
-
-
 def _has_status(copy: WorkingCopy, node: Element) -> bool:
     return any(
         state.get("uname") == node.get("uname")
@@ -153,7 +144,7 @@ def _has_status(copy: WorkingCopy, node: Element) -> bool:
 def online(session: ShellSession, arguments: list[str]) -> None:
     """Take nodes out of standby."""
     names, _ = _names(session, arguments)
-    check_destinations(session, partial(_set_standby, names, "off"))
+    check_destinations(session, partial(set_standby, names, "off"))
     for name in names:
         warning = state_owners.online_warning(session.backend.parsed(), name)
         if not end_standby(session.backend, name):

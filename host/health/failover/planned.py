@@ -8,14 +8,19 @@ from contextlib import suppress
 
 from cib.errors import CibError
 from cib.values.attribute_names import base_name
-from crmd.client import ClientError, names_server
+from crmd.client import Client, ClientError, names_server
 from host.health.database_replication import replica_statuses
 from host.health.failover.node_facts import Scope
 from host.health.failover.readiness import Observed, assess_failover
 from host.health.node_inspection import inspect_for_failover, inspectable_nodes
 from host.health.service_files.collection import examine_nodes
+from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
-from manage.cib_backend import Backend
+from manage.actions.edit_configuration import read_copy
+from manage.actions.nodes import set_standby
+from manage.actions.procedure import ProcedureError
+from manage.actions.run_on_nodes import is_local_node
+from manage.cib_backend import Backend, BackendError, LiveBackend
 from manage.effects.handover import HandoverRisks, handover_risks, planned_starts, unguarded_promotions
 from manage.effects.prediction import PredictedEffects
 from manage.replication.state_collection import query_instances
@@ -66,6 +71,26 @@ def risks_of_change(backend: Backend, effects: PredictedEffects) -> HandoverRisk
     names, nodes = {name for name, _ in starts}, {node for _, node in starts}
     services = current_failover(backend, names, nodes) if starts else ()
     return handover_risks(effects, services, _current_replicas(backend) if promotions else ())
+
+
+def check_handover_before_stop(nodes: Sequence[str]) -> None:
+    """Raise ProcedureError if the services of `nodes` (default: this node) are known to fail on the other members.
+
+    The rules of a standby apply. Stopping all members is allowed, as is any stop if the controller does not answer.
+    """
+    names = sorted({local_node_name() if is_local_node(name) else name for name in nodes or ["localhost"]})
+    try:
+        with Client.connect() as client:  # A backend would keep its own connection, which the stop breaks.
+            if set(client.state().members) <= set(names):
+                return
+            copy = read_copy(backend := LiveBackend(client=client))
+            set_standby([name for name in names if name in copy.node_names()], "on", copy)
+            refusals = risks_of_change(backend, PredictedEffects(copy.base, copy.cib)).refusals
+    except ClientError, BackendError:
+        return
+    if refusals:
+        text = f"stopping {', '.join(names)} is not safe, so nothing was stopped (-F stops anyway)"
+        raise ProcedureError(text, tuple(f"  {each}" for each in refusals))
 
 
 def _current_replicas(backend: Backend) -> Sequence[ReplicaStatus]:

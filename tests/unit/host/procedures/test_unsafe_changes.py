@@ -150,3 +150,13 @@ def test_a_mistyped_setting_needs_force_only_when_it_is_new(make_nodes, line, er
 def test_two_resources_cannot_manage_the_same_unit(make_nodes):
     nodes = make_nodes(UNFENCED, "primitive web systemd:nginx")
     assert "nginx.service is also managed by web" in nodes.fails("configure primitive other systemd:nginx.service")
+
+
+def test_the_last_available_node_keeps_its_services(make_nodes):
+    nodes = make_nodes(*FENCED, WEB)
+    nodes.succeeds("node standby n2")
+    nodes.cluster.run(2000)
+    for line in ("node standby n1", "cluster stop"):
+        assert "Bring n2 online first" in nodes.fails(line)
+    assert nodes.cluster.where("web") == ["n1"]
+    nodes.succeeds("node online n2", "node standby n1 n2")
