@@ -73,7 +73,8 @@ def reject_ended_operator_state(plan: ApplyPlan, file: str) -> None:
     if plan.change is None:
         return
     kept = {name or kind for kind, name in holders_of(plan.change.root)}
-    if ended := [each.text for each in plan.lost if each.kind == "setting" and each.object in kept]:
+    overridden = (each for each in plan.lost if each not in plan.expired)
+    if ended := [each.text for each in overridden if each.kind == "setting" and each.object in kept]:
         raise Failure(
             exit_codes.ERROR,
             f"{file} was not applied, because it would override {', '.join(ended)}, which an operator has set. "

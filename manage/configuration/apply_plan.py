@@ -27,6 +27,8 @@ class ApplyPlan(Struct, frozen=True):
     """The edited CIB, or None if the CIB already matches the file."""
     kept: list[OperatorState]
     lost: list[OperatorState]
+    expired: list[OperatorState]
+    """See `UndeclaredValues.expired`."""
     notices: list[str]
 
 
@@ -53,7 +55,7 @@ def plan_apply(
         if not _has_order(top_objects(change.root), order):
             arrange(change.document, order)
     ignored = [f"{text} in the file is ignored, because the cluster maintains this value" for text in values.ignored]
-    return ApplyPlan(change, values.kept, values.lost, [*wanted.notices, *ignored])
+    return ApplyPlan(change, values.kept, values.lost, values.expired, [*wanted.notices, *ignored])
 
 
 def declared_differences(one: Element, other: Element) -> list[str]:

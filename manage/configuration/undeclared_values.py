@@ -79,6 +79,8 @@ class UndeclaredValues:
         self.kept: list[OperatorState] = []
         self.lost: list[OperatorState] = []
         """The operator state that the new configuration removes or overrides."""
+        self.expired: list[OperatorState] = []
+        """The part of `lost` that a resource had inherited from a former parent, and that ends in a new parent."""
         self.ignored: list[str] = []
         """The file's values that were ignored because the cluster maintains them."""
 
@@ -212,6 +214,7 @@ class UndeclaredValues:
         if kind == "resource" and value.owner is Owner.OPERATOR:
             if is_inherited(value.pair) and self._nesting.has_new_parent(name, self._old_nesting):
                 found = []
+                self._report(self.expired, value)
             found += [("resource", each) for each in self._departed_members(value)]
             if self._is_contradicted((*self._nesting.members(name), *self._nesting.primitives(name)), value):
                 self._report(self.lost, value)
