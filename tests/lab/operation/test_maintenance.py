@@ -56,7 +56,9 @@ def test_without_fencing_resources_left_running_are_not_started_elsewhere(make_c
     assert running_on(cluster, "node1") == here
 
     set_maintenance(cluster, "false", on="node2")
-    cluster.lab.wait_for("the notice appears", lambda: "were left running" in cluster.lab["node2"].run(SHOWN).stdout)
+    cluster.lab.wait_for(
+        "the notice appears", lambda: "node1 may still be active" in cluster.lab["node2"].run(SHOWN).stdout
+    )
     assert running_on(cluster, "node2") == set(RESOURCES) - here
 
     cause = boottime_ms()
@@ -74,7 +76,9 @@ def test_manual_confirmation_releases_resources_left_running(make_cluster: Clust
     assert {"one", "two"} <= running_on(cluster, "node1")
     cluster.lab.power_cut("node1")
     cluster.lab["node2"].run(["crm", "resource", "manage", "service"])
-    cluster.lab.wait_for("the notice appears", lambda: "were left running" in cluster.lab["node2"].run(SHOWN).stdout)
+    cluster.lab.wait_for(
+        "the notice appears", lambda: "node1 may still be active" in cluster.lab["node2"].run(SHOWN).stdout
+    )
     cause = boottime_ms()
     cluster.lab["node2"].run(["stonith_admin", "--confirm=node1"])
     cluster.wait_running(on="node2", since=cause)

@@ -402,7 +402,7 @@ def test_common_tasks_work_by_keyboard(house: House, browser: Chromium) -> None:
     window.wait_for("fence_lab")
     press(window, "three", "Edit configuration")
     window.wait_for("Edit three")
-    window.go_to("24 more")
+    window.go_to("25 more")
     window.press("Enter")
     window.go_to("meta.priority")
     window.type("5")
