@@ -56,10 +56,10 @@ def await_rest(lab: Lab, *running: str) -> None:
     lab.wait_for(f"both nodes are together and run {', '.join(running)}", rests)
 
 
-def check_whole(lab: Lab, configured: str, secret_of: str) -> None:
+def check_whole(lab: Lab, configured: str, secret_of: str, reference: str) -> None:
     """Check that both nodes have the stored state and logged no error. The new DC records its own version."""
     configured = re.sub(r"dc-version=\S+", f"dc-version={VERSION}", configured)
-    configured = re.sub(r'(token|passwd)="\*{6}"', r'\1="lrm://"', configured)  # Release 1.2 masked these references.
+    configured = configured.replace(f'{reference}="******"', f'{reference}="lrm://"')  # Release 1.2 masked it.
     for name, node in lab.nodes.items():
         assert said(lab, "crm configure show", name) == configured
         assert node.file(SECRET.format(secret_of)).read_text().strip() == "hidden-value"
@@ -85,7 +85,7 @@ def test_stored_state_is_loaded_completely(lab: Lab, commit: str) -> None:
     await_rest(lab, "a", "b", "secretive", "power")  # c is not to run at some hours
     description, _, rest = (STORED / f"state-{commit}.txt").read_text().partition(HEADING)
     configured = rest.partition("\n")[2].rstrip("\n") + "\n"
-    check_whole(lab, configured, "secretive")
+    check_whole(lab, configured, "secretive", "token")
     listed = INCIDENT.findall(said(lab, "TZ=UTC crm history incidents --since 2026-01-01"))
     assert Counter(INCIDENT.findall(description)) <= Counter(listed)
 
@@ -122,4 +122,4 @@ def test_configuration_and_secrets_survive_the_upgrade(lab: Lab, released_comman
     lab.start()
     await_rest(lab, "one", "four", "hidden")
     assert all(word in configured for word in ("ein Wörtchen", "dark blue", "batch-limit=23"))
-    check_whole(lab, configured, "hidden")
+    check_whole(lab, configured, "hidden", "passwd")
