@@ -13,7 +13,7 @@ from typing import Protocol
 from cib.configuration import remote_nodes
 from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
-from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
+from cib.values.scalars import ValueFormatError, interval_ms_or, is_true, parse_interval_ms
 from cib.values.validation_reports import Report
 from crmd.client import ClientError
 from crmd.recorded.fencer_adapter import SELF_FENCING
@@ -312,8 +312,9 @@ def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] |
     found = [_Agent(cib, element) for element in descendants(cib) if element.tag == "primitive"]
     kinds = {each.kind for each in found if changed is None or each.id in changed}
     holders: dict[tuple[str, str, str], list[str]] = {}
+    confined = _confined_resources(cib)
     for each in found:
-        if each.standard in UNIT_CLASSES and not each.is_in_bundle:
+        if each.standard in UNIT_CLASSES and not each.is_in_bundle and confined.isdisjoint(each.path):
             holders.setdefault((*_UNIT, *units_of(each.standard, each.kind)), []).append(each.id)
         if each.standard != "ocf" or each.kind not in kinds:
             continue  # Scripts have no such metadata, and fence devices may share hardware.
@@ -330,15 +331,25 @@ def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] |
     ]
 
 
+def _confined_resources(cib: Element) -> set[str]:
+    """Return the resources that are limited to some nodes. Several of them may each run a unit on their own nodes."""
+    locations = list(cib.iter("rsc_location"))
+    if not is_true(values_of(list(cib.iter("crm_config")), "cluster_property_set").get("symmetric-cluster", "true")):
+        return {each.get("rsc", "") for each in locations}
+    bans = (each for each in locations if any(part.get("score", "").upper().startswith("-INF") for part in each.iter()))
+    return {each.get("rsc", "") for each in bans}
+
+
 class _Agent:
     """The agent of a primitive, and the parameters that it gets."""
 
-    __slots__ = ("id", "is_in_bundle", "kind", "provider", "standard", "values")
+    __slots__ = ("id", "is_in_bundle", "kind", "path", "provider", "standard", "values")
 
     def __init__(self, cib: Element, element: Element) -> None:
         template = find_by_id(cib, element.get("template", "")) if element.get("template") else None
         source = element if template is None else template
         self.id = element.get("id", "")
+        self.path = {self.id, *(each.get("id") for each in element.iterancestors("group", "clone", "master"))}
         self.is_in_bundle = next(element.iterancestors("bundle"), None) is not None
         self.standard, self.provider, self.kind = (source.get(name, "") for name in ("class", "provider", "type"))
         self.values = values_of([element] if template is None else [element, template], "instance_attributes")

@@ -150,6 +150,8 @@ def test_a_mistyped_setting_needs_force_only_when_it_is_new(make_nodes, line, er
 def test_two_resources_cannot_manage_the_same_unit(make_nodes):
     nodes = make_nodes(UNFENCED, "primitive web systemd:nginx")
     assert "nginx.service is also managed by web" in nodes.fails("configure primitive other systemd:nginx.service")
+    own_nodes = ("location web-not-on-n2 web -inf: n2", "location other-not-on-n1 other -inf: n1")
+    assert "also managed" not in nodes.crm("configure", "primitive other systemd:nginx", *own_nodes, "commit").err
 
 
 def test_the_last_available_node_keeps_its_services(make_nodes):
