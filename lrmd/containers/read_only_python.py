@@ -7,9 +7,9 @@ Source: open_tree(2), mount_setattr(2). The latter requires Linux 5.12.
 """
 
 import ctypes
-import mmap
 import os
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -26,10 +26,10 @@ def read_only_python() -> Iterator[str]:
     """Yield a path that reaches the Python interpreter through a read-only mount, so that a container cannot overwrite
     it.
 
-    Yield the normal path if no container runtime is installed or the mount fails.
+    Yield the normal path if no container runtime is installed, or if the mount is unusable.
     """
     program = Path(sys.executable).resolve()
-    if not any(map(shutil.which, RUNTIMES)) or _finds_libraries_by_its_path(program):
+    if not any(map(shutil.which, RUNTIMES)):
         yield sys.executable
         return
     call = ctypes.CDLL(None).syscall
@@ -38,15 +38,17 @@ def read_only_python() -> Iterator[str]:
     try:
         is_made = tree >= 0 and call(_MOUNT_SETATTR, tree, b"", _AT_EMPTY_PATH, wanted, ctypes.c_size_t(32)) == 0
         path = f"/proc/{os.getpid()}/fd/{tree}/{program.name}"
-        yield path if is_made and os.access(path, os.X_OK) else sys.executable
+        yield path if is_made and _is_same_python(path) else sys.executable
     finally:
         if tree >= 0:
             os.close(tree)
 
 
-def _finds_libraries_by_its_path(program: Path) -> bool:
+def _is_same_python(path: str) -> bool:
+    """Return whether the interpreter starts from `path`. A build that finds libpython relative to itself does not."""
+    command = [sys.executable, "-I", "-S", "-c", "import sys; print(sys.version)"]
     try:
-        with program.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
-            return content.find(b"$ORIGIN") >= 0 or content.find(b"${ORIGIN}") >= 0
+        done = subprocess.run(command, executable=path, capture_output=True, text=True, check=False)
     except OSError:
-        return True
+        return False
+    return done.stdout == f"{sys.version}\n"
