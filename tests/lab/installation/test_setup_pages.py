@@ -27,10 +27,10 @@ def test_alerts_users_console_key_and_arbiter_survive_reboots() -> None:
 
         site.do(block("remote-administration.md", "enable the listener"), stdin="a-long-password\n")
         site.do(block("remote-administration.md", "This command creates the file"))
-        site.everywhere("useradd alice", NODES)
-        site.everywhere(block("security.md", "Add the user to"), NODES)
+        site.everywhere("useradd carol", NODES)
+        site.everywhere(block("security.md", "Add the user to").replacing({"alice": "carol"}), NODES)
         site.do(block("security.md", "define a role"))
-        assert "primitive vip" in site.do("runuser -u alice -- /usr/sbin/crm configure show")
+        assert "primitive vip" in site.do("runuser -u carol -- /usr/sbin/crm configure show")
 
         site.do("scp node1:/etc/ha.d/remote/ca.pem .", THIRD)
         login = block("remote-administration.md", "## Connecting from a workstation").text
