@@ -315,7 +315,7 @@ def check_unique(cib: Element, known: MetadataLookup, changed: Collection[str] |
     confined = _confined_resources(cib)
     for each in found:
         if each.standard in UNIT_CLASSES and not each.is_in_bundle and confined.isdisjoint(each.path):
-            holders.setdefault((*_UNIT, *units_of(each.standard, each.kind)), []).append(each.id)
+            holders.setdefault((*_UNIT, units_of(each.standard, each.kind)[0]), []).append(each.id)
         if each.standard != "ocf" or each.kind not in kinds:
             continue  # Scripts have no such metadata, and fence devices may share hardware.
         metadata = known(each.standard, each.provider, each.kind)
