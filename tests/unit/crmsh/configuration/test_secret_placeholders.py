@@ -43,6 +43,7 @@ class Cluster(FileBackend):
 
 @pytest.fixture
 def cib(tmp_path, monkeypatch):
+    monkeypatch.setattr("manage.apply.procedure.require_current_copy", lambda _backend: None)
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path / "state"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     path = tmp_path / "cib.xml"

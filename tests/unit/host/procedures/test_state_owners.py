@@ -37,7 +37,7 @@ def test_the_standby_of_a_rolling_restart(nodes, is_stopped, option):
 
 def test_the_standby_of_another_node_belongs_to_the_user(nodes):
     begin_update("n1")
-    nodes.crm("node standby n2")
+    nodes.crm("node standby n2", force=True)
     assert all("crm node online n2" in text for text in advice(nodes))
 
 
