@@ -336,8 +336,8 @@ def _confined_resources(cib: Element) -> set[str]:
     locations = list(cib.iter("rsc_location"))
     if not is_true(values_of(list(cib.iter("crm_config")), "cluster_property_set").get("symmetric-cluster", "true")):
         return {each.get("rsc", "") for each in locations}
-    bans = (each for each in locations if any(part.get("score", "").upper().startswith("-INF") for part in each.iter()))
-    return {each.get("rsc", "") for each in bans}
+    scores = ((each, part.get("score", "")) for each in locations for part in each.iter("rsc_location", "rule"))
+    return {each.get("rsc", "") for each, score in scores if score.upper().startswith("-INF")}
 
 
 class _Agent:
