@@ -233,7 +233,7 @@ def test_a_node_runs_in_a_chroot_with_only_the_declared_dependencies() -> None:
         assert "procps" in site.ask(f"{rpm} --install {package}")
         if not PYTHON.is_relative_to("/usr/bin"):
             assert f"was built for {PYTHON}" in site.ask(f"{rpm} --install --nodeps {package}")
-            site.do(f"cp -a --parents {sys.base_prefix} /srv/root")
+            site.do(f"mkdir -p /srv/root{sys.base_prefix}; cp -a {sys.base_prefix}/. /srv/root{sys.base_prefix}")
         assert "failed" not in site.do(f"{rpm} --install {base} {package} 2>&1")
         assert site.ask(f"{rpm} --verify pacekeeper") == ""
         assert "haclient" in site.do(f"{inside} id hacluster")
