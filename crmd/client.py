@@ -327,25 +327,9 @@ class Client:
     ) -> None:
         self.close()
 
-    def _ask[
-        ReplyType: (
-            WritesTried,
-            DevicesQueried,
-            Disks,
-            CibContent,
-            CibApplied,
-            ClusterState,
-            Done,
-            FenceRecords,
-            FencingChecked,
-            FilesChanged,
-            Divergences,
-            Messaging,
-            Metadata,
-            Output,
-            PrivateValues,
-        )
-    ](self, make: Callable[[int], ClientRequest], kind: type[ReplyType], limit_ms: int = 0) -> ReplyType:
+    def _ask[ReplyType: ClientReply](
+        self, make: Callable[[int], ClientRequest], kind: type[ReplyType], limit_ms: int = 0
+    ) -> ReplyType:
         request = make(next(self._numbers))
         if (local := self.intercept(request)) is not None:
             return _expect(local, kind)
@@ -367,25 +351,7 @@ def _event_of(reply: ClientReply) -> WatchEvent | None:
     return reply if isinstance(reply, CibContent | CibChanged | ClusterState) else None
 
 
-def _expect[
-    ReplyType: (
-        WritesTried,
-        DevicesQueried,
-        Disks,
-        CibContent,
-        CibApplied,
-        ClusterState,
-        Done,
-        FenceRecords,
-        FencingChecked,
-        FilesChanged,
-        Divergences,
-        Messaging,
-        Metadata,
-        Output,
-        PrivateValues,
-    )
-](reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
+def _expect[ReplyType: ClientReply](reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
     if isinstance(reply, Failed):
         raise ClientError(reply.rc, reply.text, reply.details, reply.cause)
     if not isinstance(reply, kind):
