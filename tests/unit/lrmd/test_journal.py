@@ -14,6 +14,7 @@ def test_last_lines_are_reported_without_duplicates():
     ("line", "told"),
     [
         ("can't connect: host=db PASSWORD=swordfish port=1", "can't connect: host=db PASSWORD=****** port=1"),
+        ("MYSQL_PWD=sword token_id=fish password=a,b;c", "MYSQL_PWD=****** token_id=****** password=******"),
         ("mysql -uroot -pSword-1 failed", "mysql -uroot -p****** failed"),
         ("--api-token='sword fish' refused", "--api-token=****** refused"),
         ("postgresql://shop:sword@fish@db/shop is down", "postgresql://shop:******@db/shop is down"),
