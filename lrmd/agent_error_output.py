@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from ipc.access.secret_files import MARK
-from ipc.access.secret_masking import MASK, PATTERNS, embedded_secrets, is_secret, masked_text
+from ipc.access.secret_masking import MASK, OUTPUT_PATTERNS, embedded_secrets, is_secret, masked_output
 from lrmd.execution_outcome import printable
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentTraits, OcfExit, Operation
 
@@ -12,7 +12,6 @@ WITHHELD = (
     "The agent's output is not recorded, because it may contain the resource's secret parameters. See the "
     "log on the failed node."
 )
-_PATTERNS = (*PATTERNS, "*token*", "*pwd*", "*credential*")
 _EXAMINED_LENGTH = 4 * ERROR_LINE_LENGTH
 _COLOR = re.compile(r"\x1b\[[0-9;]*m")
 _SHELL_LOG = re.compile(r"^(?:\w{3} [ \d]\d \d\d:\d\d:\d\d ?)?(DEBUG|INFO|NOTICE|WARNING|ERROR|CRIT): ")
@@ -40,7 +39,7 @@ def error_lines(sources: Iterable[str], operation: Operation, traits: AgentTrait
     newest_first = list(dict.fromkeys(reversed(list(_messages(text)))))[:ERROR_LINES_MAX]
     if newest_first and MARK in operation.parameters.values():
         return (WITHHELD,)  # a stashed value must never reach the CIB, and the agent may print it in any encoding
-    return tuple(masked_text(line[:_EXAMINED_LENGTH], _PATTERNS)[:ERROR_LINE_LENGTH] for line in reversed(newest_first))
+    return tuple(masked_output(line[:_EXAMINED_LENGTH])[:ERROR_LINE_LENGTH] for line in reversed(newest_first))
 
 
 def _messages(text: str) -> Iterator[str]:
@@ -60,6 +59,6 @@ def _secret_values(operation: Operation, traits: AgentTraits | None) -> list[str
     private = set(traits.private_parameters if traits else ()) - {"user"}  # private only for Pacemaker's digests
     found: list[str] = []
     for name, value in operation.parameters.items():
-        is_private = name in private or is_secret(name, _PATTERNS)
-        found += value.splitlines() if is_private else embedded_secrets(value, _PATTERNS)
+        is_private = name in private or is_secret(name, OUTPUT_PATTERNS)
+        found += value.splitlines() if is_private else embedded_secrets(value, OUTPUT_PATTERNS)
     return sorted(filter(None, found), key=len, reverse=True)

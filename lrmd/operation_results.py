@@ -3,7 +3,7 @@
 import msgspec
 
 from ipc.access.secret_files import MARK
-from ipc.access.secret_masking import masked_text
+from ipc.access.secret_masking import masked_output
 from ipc.log.record import Note
 from ipc.text.fence_agent_errors import fence_agent_error
 from ipc.time_units import Milliseconds
@@ -144,7 +144,7 @@ def warning(result: Finished, agent: AgentName) -> Note | None:
     if result.answered(*_NO_FAILURES):
         return None
     lines = (printable(line).strip() for line in result.output.splitlines()[-_LOGGED_LINES:] if line.strip())
-    said = " | ".join(masked_text(line[:_LOGGED_LENGTH]) for line in lines)
+    said = " | ".join(masked_output(line[:_LOGGED_LENGTH]) for line in lines)
     text = f"{name}: {result.operation.action} failed (exit code {result.exit_code}). Output of {agent}: {said}"
     return Note("warning", "operation.failed", text[:_LOGGED_LENGTH], {"resource": name})
 

@@ -14,6 +14,7 @@ from cib.document import Document
 from cib.tree.xml import Element
 from cib.values.attribute_names import DIGESTS_ALL, base_name
 from ipc.access.placeholders import MASK
+from ipc.access.secret_masking import OUTPUT_PATTERNS
 
 WITHHELD = "The agent's output is shown only to users who may change the resource."
 _DIGESTS = ("op-digest", "op-restart-digest", "op-secure-digest")
@@ -37,7 +38,7 @@ def protected_values(document: Document, marks: Marks) -> dict[Place, str]:
         if element.tag != "lrm_rsc_op":
             found |= _unwritable_secrets(element, marks)
         elif not rights_in(marks, primitives.get(_resource_of(element), configuration)).write:
-            found |= find_secrets(element)
+            found |= find_secrets(element, OUTPUT_PATTERNS)
             if element.get("error-output"):
                 found[Place(element, "error-output")] = WITHHELD
     return found

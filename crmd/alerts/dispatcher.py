@@ -21,7 +21,7 @@ from crmd.alerts.event_detection import AlertWatch
 from crmd.alerts.events import AlertEvent
 from crmd.events import CibPatched, CibReplaced, Effect, Event
 from ipc import entry_points
-from ipc.access.secret_masking import MASK, is_masked, masked_text, masked_url
+from ipc.access.secret_masking import MASK, is_masked, masked_output, masked_url
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rate_limit import RateLimitedLog
 from ipc.log.record import Note
@@ -168,7 +168,7 @@ def _masked(output: str, alert: AlertTarget | None) -> str:
         output = output.replace(alert.recipient, masked_url(alert.recipient) or alert.recipient)
         for value in (value for name, value in alert.variables.items() if value and is_masked(name, value)):
             output = output.replace(value, MASK)
-    return masked_text(output)
+    return masked_output(output)
 
 
 def _may_change_configuration(effect: Effect) -> bool:

@@ -16,7 +16,7 @@ from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded,
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
 from heartbeat.messages import Member, SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
-from ipc.access.secret_masking import masked_text
+from ipc.access.secret_masking import masked_output
 from lrmd.messages import OperationStatus
 from pengine.causes.incident_events import Code, Occurrence, Result
 from stonith.messages import MANUAL, FenceRecord
@@ -173,7 +173,7 @@ def fact_from_result(result: Result) -> OperationEnded:
     task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
     key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # Call IDs restart at boot.
     resource = base_name(entry.resource)
-    reason = masked_text(entry.exit_reason)  # Users who may not read secrets can read the incidents.
+    reason = masked_output(entry.exit_reason)  # Users who may not read secrets can read the incidents.
     return OperationEnded(
         result.at_ms, began, entry.node, resource, task, interval_ms, entry.has_failed, reason, key,
         entry.rc, entry.status, result.bundle, result.part, result.guest, result.has_sibling,

@@ -9,10 +9,14 @@ from functools import lru_cache
 from ipc.access.placeholders import MARK
 from ipc.access.placeholders import MASK as MASK
 
-PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "*token", "*webhook_url", "community")
+PATTERNS = (
+    "*passw*", "*_pwd", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "*token", "*webhook_url", "community",
+)  # fmt: skip
 """The names whose values are masked by default. `community` is the SNMP password."""
 SUSPECT_PATTERNS = ("*key*", "*token*", "*credential*")
 """Further names that are often harmless. They are masked only in the audit log and for remote nodes."""
+OUTPUT_PATTERNS = (*PATTERNS, "*token*", "*pwd*", "*credential*")
+"""The names that are masked in the output of programs. Nobody loads that text again, so doubtful names count too."""
 _SETTING = re.compile(r"(?<![\w-])-{0,2}([\w-]{1,64})=[^\s,]")
 _WORD = r"""(?:"[^"]{1,256}"|'[^']{1,256}'|[^\s"']+)"""
 _NAMELESS = "|".join(
@@ -53,6 +57,8 @@ _NAMED = (
 """Matches the text that introduces a named value: `name=`, `"name":`, `name: ` or `--name `."""
 _QUOTED = r"""\\".*?(?:\\"|\Z)|\\.|"(?:\\.|[^"])*"?|'[^']*'?|`[^`]*`?|\$\([^)]*\)?|\{[^}]*\}?"""
 """Matches quoted text. Without its closing sign, it extends to the end of the value."""
+_REST_OF_WORD = r"""(?:[,;]+(?![\w.-]{1,64}=)[^\s"',;]+)*"""
+"""Matches the end of a password that contains a comma or a semicolon, up to the next setting."""
 _MOUNT_FLAGS = "ro|rw|defaults|hard|soft|a?sync|_netdev|(?:no|rel|nodir)atime|no(?:auto|dev|exec|fail|perm|suid)"
 _PARTS_MAX = 32
 """A value with more secrets is masked as a whole, which bounds the time of the search."""
@@ -175,8 +181,13 @@ def _end_of_secret(value: str, label: int, start: int) -> int:
 
 def masked_text(text: str, patterns: tuple[str, ...] = PATTERNS) -> str:
     """Return the text with secrets masked, such as those in `password=x` and `ftp://user:x@host`."""
-    named = _assignments(patterns).sub(rf"\g<1>{MASK}", text)
+    named = _assignments(patterns, _REST_OF_WORD).sub(rf"\g<1>{MASK}", text)
     return re.sub(_NAMELESS, lambda found: f"{found[found.lastindex or 0]}{MASK}", named)
+
+
+def masked_output(text: str) -> str:
+    """Return the output of an agent or a service with secrets masked."""
+    return masked_text(text, OUTPUT_PATTERNS)
 
 
 def masked_url(url: str) -> str | None:
@@ -200,18 +211,18 @@ def masked_urls(text: str) -> str:
 
 
 def embedded_secrets(text: str, patterns: tuple[str, ...] = PATTERNS) -> list[str]:
-    """Return the parts of a text that `masked_text` replaces, without their quotes."""
+    """Return the secrets within a text, without their quotes. Each ends at the first possible separator."""
     matches = (*_assignments(patterns).finditer(text), *re.finditer(_NAMELESS, text))
     return [text[found.end(found.lastindex or 0) : found.end()].strip("\"'") for found in matches]
 
 
 @lru_cache(maxsize=8)
-def _assignments(patterns: tuple[str, ...]) -> re.Pattern[str]:
+def _assignments(patterns: tuple[str, ...], rest: str = "") -> re.Pattern[str]:
     # Limit the name length, so that matching long log lines stays fast.
     words = [re.escape(each).replace(r"\*", r"[\w-]{0,64}") for each in patterns]
     return re.compile(
         r"(?!(?-i:NOPASSWD): /)"  # sudoers(5) rules must stay visible
         r"(?!token\s*[=:]\s*\d{1,6}(?![^\s,;)]))"  # so must Corosync's token timeout
-        rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[\"'].+|[^\s\"',;]+)",
+        rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[\"'].+|[^\s\"',;]+{rest})",
         re.IGNORECASE,
     )

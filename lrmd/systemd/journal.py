@@ -3,18 +3,15 @@
 Source: journalctl(1), systemd.journal-fields(7).
 """
 
-import re
 from collections.abc import Sequence
 
-from ipc.access.secret_masking import MASK, masked_text
+from ipc.access.secret_masking import masked_output
 from ipc.system.programs import ProgramError, run_program
 
 LINES_MAX = 4
 _LINE_CHARACTERS_MAX = 1000
 _ASKING_S = 2.0
 _BEGINNING = ("Starting ", "Started ")
-_ASSIGNMENT = re.compile(r"""((?:passw|pwd|secret|token)\w*=)(?:"[^"]*"|'[^']*'|\S+)""", re.I)
-"""Matches more names and longer values than `masked_text`, because any program can write to the journal."""
 
 
 def recent_messages(units: Sequence[str], since: float) -> str:
@@ -40,7 +37,6 @@ def _query(*arguments: str) -> str:
 
 def summarise(printed: str) -> str:
     """Join the last few distinct lines. Mask passwords, because only root may read the journal itself."""
-    plain = (" ".join(line.split())[:_LINE_CHARACTERS_MAX] for line in printed.splitlines())
-    lines = (masked_text(_ASSIGNMENT.sub(rf"\1{MASK}", line)) for line in plain)
+    lines = (masked_output(" ".join(line.split())[:_LINE_CHARACTERS_MAX]) for line in printed.splitlines())
     told = list(dict.fromkeys(line for line in lines if line and not line.startswith(_BEGINNING)))
     return " | ".join(told[-LINES_MAX:])

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import DRILL, DRILL_STANDBY, FAIL_COUNT, SHUTDOWN, FailureName, base_name, failures_of
 from cib.values.scalars import is_true, score_or
-from ipc.access.secret_masking import masked_text
+from ipc.access.secret_masking import masked_output
 from pengine.causes.incident_events import Code, Occurrence
 from pengine.causes.scheduler_input_history import FAILURE_SUFFIX
 from pengine.document.cluster_state import (
@@ -215,7 +215,7 @@ def _failure(node: str, resource: str, entry: HistoryEntry) -> Occurrence:
     if _found_active(entry):
         return Occurrence(Code.MULTIPLY_ACTIVE, node, base_name(resource))
     task = "probe" if entry.task == "monitor" and not entry.interval_ms else entry.task
-    rc, status, detail = entry.rc or 0, entry.status or 0, masked_text(entry.exit_reason or "")
+    rc, status, detail = entry.rc or 0, entry.status or 0, masked_output(entry.exit_reason or "")
     return Occurrence(Code.OPERATION_FAILED, node, base_name(resource), task, rc, status, detail=detail)
 
 

@@ -20,7 +20,7 @@ from console.drafts.text_editing import xml_of_object
 from crmd.serving.cib_secret_masking import MaskedCib
 from crmsh.shell.editor_temp_files import save_masked
 from crmsh.shell.prompt_loop import has_secret
-from ipc.access.secret_masking import MASK, PATTERNS, masked_text
+from ipc.access.secret_masking import MASK, PATTERNS, masked_text, shown
 from ipc.log.record import Note
 from manage.actions.undo import changed_secrets, with_current_secrets
 from manage.configuration.as_json import json_of
@@ -249,3 +249,12 @@ def test_names_and_timeouts_that_resemble_secrets_stay_visible():
     renamed = SAMPLE.replace(b'resource id="app"', b'resource id="secrets:0"').replace(b'"app"', b'"secrets"')
     assert not find_secrets(parse_xml(renamed.replace(b'name="site" value', b'name="master-secrets" value')))
     assert masked_text("\ttoken: 3000\n") == "\ttoken: 3000\n"
+
+
+def test_the_password_variable_of_mysql_is_masked_in_a_parameter():
+    assert shown("env", "MYSQL_PWD=sword LANG=C") == "MYSQL_PWD=****** LANG=C"
+    assert shown("env", "PWD=/srv") == "PWD=/srv"
+
+
+def test_a_password_in_prose_ends_at_the_next_setting():
+    assert masked_text("password=sword,fish;1,port=5 rejected") == "password=******,port=5 rejected"

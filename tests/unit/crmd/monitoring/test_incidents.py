@@ -257,6 +257,8 @@ def test_record_of_the_failed_node_does_not_hide_the_outage():
 def test_a_password_in_an_exit_reason_is_not_recorded():
     entry = OperationRecorded("n2", "db", "db_last_0", "start", 0, "", "", "", 1, 0, 8, 1, "mysql -uroot -pSword-1")
     assert fact_from_result(Result(1000, entry)).exit_reason == "mysql -uroot -p******"
+    entry = OperationRecorded("n2", "db", "db_last_0", "start", 0, "", "", "", 1, 0, 8, 1, "token_id=a passwd=b,c x=1")
+    assert fact_from_result(Result(1000, entry)).exit_reason == "token_id=****** passwd=****** x=1"
 
 
 def test_call_ids_reused_after_a_reboot_do_not_merge_incidents():
