@@ -38,7 +38,7 @@ from host.retrying import MEMBERSHIP_CHANGING, retry
 from host.setup.leave import change_files, evacuate_node, leave_as_member, refuse_loss_of_majority
 from host.setup.machine_state import SetupResult
 from host.setup.remote_nodes import remove_remote_node
-from host.setup.removed_node_keys import lock_out, refuse_second_cluster
+from host.setup.removed_node_keys import lock_out, require_lock_out
 from host.setup.ssh_access import revoke_access
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -213,7 +213,7 @@ def _check(context: ProcedureContext, names: list[str], *, is_off: bool) -> None
     refuse_loss_of_fencing(context.backend.parsed(), names)
     refuse_loss_of_majority(context, names)
     if is_off:
-        refuse_second_cluster(context, names)
+        require_lock_out(context, names)
         return
     for name in names:
         if not _is_running(context, name):

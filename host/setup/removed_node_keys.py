@@ -10,9 +10,10 @@ from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.corosync import config_files
 from heartbeat.corosync.quorum_settings import read_quorum
 from host.corosync import local_corosync
+from host.stack.key_rotation import rotate_keys
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
-from manage.actions.key_rotation import rotate_key
+from ipc.tool_error import Failure
 from manage.actions.procedure import ProcedureContext, ProcedureError
 
 
@@ -22,11 +23,14 @@ def lock_out(context: ProcedureContext, names: list[str]) -> None:
         return
     removed = ", ".join(names)
     try:
-        if not (obstacle := _obstacle(context, len(names))):
-            rotate_key(context.backend.client(), lambda _: None)
+        if _could_run_alone(context, len(names), len(voters(context.backend.parsed())) + len(names)):
+            # A removed node that rejoins learns that it has no vote. With an outdated key, it would stay alone.
+            obstacle = "a removed node that cannot reach the cluster could start the resources"
+        elif not (obstacle := _rotation_obstacle(context, names)):
+            rotate_keys(context)
             context.info(f"the cluster key was rotated, so {removed} cannot rejoin")
             return
-    except ClientError as error:
+    except (ClientError, Failure) as error:
         obstacle = "; ".join((error.text, *error.details))
     context.warning(
         f"the cluster key on {removed} is still valid, and was not rotated: {obstacle}. Before you power on {removed}, "
@@ -34,30 +38,31 @@ def lock_out(context: ProcedureContext, names: list[str]) -> None:
     )
 
 
-def refuse_second_cluster(context: ProcedureContext, names: list[str]) -> None:
-    """Raise ProcedureError if unreachable nodes could run the resources on their own after their removal."""
-    if names and context.backend.live and _could_run_alone(context, len(names), len(voters(context.backend.parsed()))):
-        removed = ", ".join(names)
-        raise ProcedureError(
-            f"{removed} cannot be reached, and could start the resources a second time after a boot with the old "
-            "configuration: nothing was removed. Erase or disconnect the disk, and repeat the command with 'crm -F'"
-        )
+def require_lock_out(context: ProcedureContext, names: list[str]) -> None:
+    """Raise ProcedureError if unreachable nodes could run resources or access the cluster after their removal."""
+    if not names or not context.backend.live:
+        return
+    if _could_run_alone(context, len(names), len(voters(context.backend.parsed()))):
+        risk = "could start the resources a second time after a boot with the old configuration"
+    elif obstacle := _rotation_obstacle(context, names):
+        risk = f"would keep a valid cluster key, which cannot be rotated because {obstacle}"
+    else:
+        return
+    raise ProcedureError(
+        f"{', '.join(names)} cannot be reached, and {risk}: nothing was removed. "
+        "Erase or disconnect the disk, and repeat the command with 'crm -F'"
+    )
 
 
-def _obstacle(context: ProcedureContext, removed: int) -> str:
-    """Return why the key must not be rotated now, or an empty string.
-
-    A removed node that rejoins learns that it has no vote. With the old key it stays alone, so it must lack quorum.
-    """
-    if local_corosync.is_engine():
-        return "the cluster runs on Corosync"
-    if (config := _local_config()) is None:
-        return "ha.cf has errors"
-    if config.arbiter is not None:
-        return "the arbiter would lose its vote"
-    if _could_run_alone(context, removed, len(voters(context.backend.parsed())) + removed):
-        return "a removed node that cannot reach the cluster could start the resources"
-    if offline := context.backend.client().change_files(None, trial=True).off:
+def _rotation_obstacle(context: ProcedureContext, removed: list[str]) -> str:
+    """Return why a new key would not reach all the remaining machines, or an empty string."""
+    if not local_corosync.is_engine():
+        if (config := _local_config()) is None:
+            return "ha.cf has errors"
+        if config.arbiter is not None:
+            return "the arbiter would lose its vote"
+    members = context.backend.client().state().members
+    if offline := sorted(set(voters(context.backend.parsed())).difference(members, removed)):
         return f"the offline nodes could not rejoin ({', '.join(offline)})"
     return ""
 

@@ -24,7 +24,7 @@ def nodes(monkeypatch, tmp_path):
     nodes.at_stop = []
     nodes.on("authorized_keys")
     nodes.rotations = []
-    monkeypatch.setattr("host.setup.removed_node_keys.rotate_key", lambda *given: nodes.rotations.append(given))
+    monkeypatch.setattr("host.setup.removed_node_keys.rotate_keys", lambda *given: nodes.rotations.append(given))
 
     def note_stop(name):
         document = nodes.cluster.controller("n1").document
@@ -170,3 +170,13 @@ def test_a_removal_that_the_remaining_nodes_could_not_store_moves_nothing(nodes,
     nodes.stop("n2")
     assert "start or remove n2 first" in nodes.fails(f"cluster {line}")
     assert (nodes.cluster.where("on-n1"), nodes.cluster.where("on-n3")) == (["n1"], ["n3"])
+
+
+def test_an_unreachable_node_that_would_keep_a_valid_key_is_removed_only_with_force(nodes):
+    (nodes.directories.config / "ha.cf").write_text("node n1 n2 n3\nbcast eth0\nkeepalive never\n")
+    lose(nodes, "n2")
+    line = "cluster remove -y --powered-off n2"
+    assert "would keep a valid cluster key, which cannot be rotated because ha.cf has errors" in nodes.fails(line)
+    assert "n2" in voters(nodes.cluster.controller("n1").document)
+    assert "is still valid" in nodes.crm(line, force=True).err
+    assert not nodes.rotations
