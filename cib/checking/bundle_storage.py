@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from cib.configuration import ClusterOptions, fenceable_nodes
+from cib.configuration import ClusterOptions, cluster_options, fenceable_nodes
 from cib.document import Document
 from cib.tree.location_constraints import node_locations
 from cib.tree.xml import Element
@@ -19,9 +19,23 @@ _MOUNT_OPTIONS = ("-v", "--volume", "--mount")
 
 def check_bundle_storage(document: Document, options: ClusterOptions) -> Iterator[Report]:
     """Yield a warning for each promotable bundle whose storage settings allow a replica without data to be promoted."""
+    return _risks(document, options, fenceable_nodes(document))
+
+
+def bundles_with_spare_host(document: Document, node: str) -> list[str]:
+    """Return the bundles that could promote a replica without data only after a node has been added."""
+    options, nodes = cluster_options(document), fenceable_nodes(document)
+    before, after = (
+        {each.id for each in _risks(document, options, names) if each.code == _EMPTY_REPLICA}
+        for names in (nodes, {*nodes, node})
+    )
+    return sorted(after - before)
+
+
+def _risks(document: Document, options: ClusterOptions, nodes: Collection[str]) -> Iterator[Report]:
     for bundle in document.root.iterfind("configuration/resources/bundle[primitive]"):
         for runtime in bundle.iterchildren("podman", "docker"):
-            if found := _risk(bundle, runtime, _hosts(document, options, bundle.get("id", ""))):
+            if found := _risk(bundle, runtime, _hosts(document, options, bundle.get("id", ""), nodes)):
                 yield Report(found[0], "warning", found[1], "bundle", bundle.get("id", ""), bundle.sourceline or 0)
 
 
@@ -91,11 +105,15 @@ def _holds_logs(mapping: Element) -> bool:
     return not {"log", "logs"}.isdisjoint(mapping.get("target-dir", "").split("/"))
 
 
-def _hosts(document: Document, options: ClusterOptions, bundle: str) -> int:
-    """Count the nodes on which location constraints allow a bundle to run. Rules are not evaluated."""
+def _hosts(document: Document, options: ClusterOptions, bundle: str, nodes: Collection[str]) -> int:
+    """Count the nodes on which location constraints allow a bundle to run.
+
+    Rules are not evaluated. The constraints of `move` and `ban` do not count, because `clear` removes them.
+    """
     scores: dict[str, int] = {}
     for location in node_locations(document.root.iterfind("configuration/constraints/rsc_location")):
-        if location.resource == bundle and location.role not in ("Promoted", "Master"):
+        is_temporary = location.id.startswith(("cli-ban-", "cli-prefer-"))
+        if location.resource == bundle and location.role not in ("Promoted", "Master") and not is_temporary:
             scores[location.node] = add_scores(scores.get(location.node, 0), score_or(location.score))
     default = 0 if boolean_or(options.values.get("symmetric-cluster"), default=True) else -1
-    return sum(scores.get(name, default) >= 0 for name in fenceable_nodes(document))
+    return sum(scores.get(name, default) >= 0 for name in nodes)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from cib.checking.bundle_storage import bundles_with_spare_host
+from cib.document import Document
 from heartbeat.config.ha_cf_values import BadValue, node_name
 from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import ReloadResult
@@ -79,6 +81,16 @@ def about_pending_edits(inviting: str, trials: Mapping[str, ReloadResult]) -> It
         if setting.in_file != setting.in_force:
             text = f"ha.cf on {inviting} sets {setting.name} to {setting.in_file}, but {setting.in_force} is in effect"
             yield Finding(text, "undo the edit to ha.cf, or apply it on all nodes first")
+
+
+def about_bundles(document: Document, name: str) -> Iterator[Finding]:
+    """Report the promotable bundles whose replicas could move to the new node, and start there without their data."""
+    for bundle in bundles_with_spare_host(document, name):
+        yield Finding(
+            f"a replica of the bundle {bundle} could move to {name}, and be promoted there without its data",
+            f"increase the bundle's 'replicas', or run 'crm configure location {bundle}-not-on-{name} {bundle} "
+            f"-inf: {name}' on a member",
+        )
 
 
 def about_paths(

@@ -19,7 +19,7 @@ from host.joining import corosync_join, sbd_join
 from host.joining.config_file_transfer import HA_CF, shared_files
 from host.joining.host_facts import addresses_of, this_machine
 from host.joining.interface_matching import offers
-from host.joining.join_checks import about_pending_edits, about_resolving, same_but_for_case
+from host.joining.join_checks import about_bundles, about_pending_edits, about_resolving, same_but_for_case
 from host.joining.managed_services import managed_services
 from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
 from host.joining.remote_node_admission import remote_names
@@ -80,6 +80,7 @@ class MemberAdmission:
         names = [e.get("value", "") for e in descendants(copy.cib) if e.get("name") == "cluster-name"]
         here, known = this_machine(), copy.node_names()
         findings = [*self._check_machine(new, known), *about_pending_edits(here.name, trials)]
+        findings += about_bundles(copy.document, new.name)
         sbd = sbd_join.offer(copy.document, new.name)
         return Welcome(
             here,

@@ -20,7 +20,7 @@ from crmd.remote_access.remote_node_certificates import (
     member_context,
 )
 from host.joining.host_facts import this_machine
-from host.joining.join_checks import same_but_for_case
+from host.joining.join_checks import about_bundles, same_but_for_case
 from host.joining.managed_services import managed_services
 from host.joining.messages import File, Finding, Machine, Member, RemoteOffer, Welcome
 from host.retrying import retry
@@ -120,7 +120,7 @@ class RemoteAdmission:
         names = [e.get("value", "") for e in descendants(document.root) if e.get("name") == "cluster-name"]
         offer = RemoteOffer(self.name, self._endpoint(known).port, is_connected=known is not None or not self._guest)
         members = tuple(Member(name, ()) for name in self._backend.client().state().members)
-        findings = tuple(_about(new, document))
+        findings = (*_about(new, document), *(() if self._guest else about_bundles(document, self.name)))
         cluster = names[0] if names else ""
         welcome = Welcome(this_machine(), cluster, members, (), b"", findings, remote=offer, voters=voters(document))
         return replace(welcome, services=managed_services(document))

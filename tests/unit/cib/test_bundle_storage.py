@@ -22,6 +22,7 @@ TWO, THREE = (f'replicas="{count}" promoted-max="1"' for count in (2, 3))
         (THREE, STORAGE.replace("</storage>", SECOND.format("/var/lib/db")), "", "can swap hosts"),
         (THREE, STORAGE.replace("</storage>", SECOND.format("/var/log/db")), "", ""),
         (TWO, STORAGE, BAN, ""),
+        (TWO, STORAGE, BAN.replace('"ban"', '"cli-ban-b-on-n3"'), "room for more"),
         (TWO, STORAGE, BAN.replace("/>", ' role="Promoted"/>'), "room for more"),
         (f'{THREE} replicas-per-host="2"', STORAGE, "", "room for more"),
         ('promoted-max="3"', STORAGE, "", ""),

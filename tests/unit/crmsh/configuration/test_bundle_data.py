@@ -2,6 +2,8 @@
 
 import pytest
 
+from cib.document import Document
+from host.joining.join_checks import about_bundles
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -38,6 +40,20 @@ def test_an_accepted_layout_can_still_be_changed(cib):
 def test_a_safe_layout_cannot_be_made_unsafe(cib):
     assert not run(cib, bundle()).failed
     assert run(cib, "configure set dbs.replicas 1").failed
+
+
+@pytest.mark.parametrize(
+    "remedy", ["configure set dbs.replicas 3", "configure location dbs-not-on-gamma dbs -inf: gamma"]
+)
+def test_a_join_is_refused_until_the_new_node_would_not_be_a_spare_host(cib, remedy):
+    def findings(name):
+        return list(about_bundles(Document.from_bytes(cib.read_bytes()), name))
+
+    assert not run(cib, bundle()).failed
+    assert [each.refuses for each in findings("gamma")] == [True]
+    assert findings("beta") == []
+    assert not run(cib, remedy).failed
+    assert findings("gamma") == []
 
 
 @pytest.mark.parametrize(("source", "is_refused"), [("source-dir-root", True), ("source-dir", False)])
