@@ -14,6 +14,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple
 
+lazy import msgspec
+
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.waiting import wait_for
 from ipc.text.integer_parsing import is_number
@@ -26,13 +28,15 @@ from ocf.lib.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNa
 from ocf.lib.network_reconfiguration import postpone_until_usable
 from ocf.state_file import head_of, read_state, try_write_state, write_state
 lazy from ipc.files.executor_state import running_parameters
+lazy from ocf.lib.carriers import carriers_of_other_members
+lazy from ocf.lib.cluster_state import ClusterState
 
 _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
 _DAD_LIMIT_S = 10
 _LINK_LIMIT_S = 5
 _LINK_OUTAGE_S = 10
-"""How long a monitor waits for a lost carrier by default, so that a short switch outage stops no service."""
+"""How long a monitor waits for a lost carrier by default, so that a short interruption of one port stops no service."""
 _REPEAT_S = 60
 """How long after a start the monitors announce the address. A switch port may drop all frames for the first 50 s."""
 _FOREVER = 2**32 - 1
@@ -198,7 +202,7 @@ PARAMETERS = (
         "Fail when the link is down",
         "Make start and monitor fail if the interface has no carrier, for example because its cable is unplugged.\n"
         "Also set the meta attribute start-retry-delay, or the address stays stopped after all nodes lose the link.\n"
-        "By default, the link is checked if start-retry-delay is set and nic is not, except on a bridge or TUN device.",
+        "By default, the address fails over if start-retry-delay is set and another node has a carrier.",
         kind="boolean",
         former="monitor_link",
     ),
@@ -520,30 +524,59 @@ def _bring_up(call: Call, kernel: Kernel, wanted: WantedAddress, interface: Kern
     _require_link(call, kernel, wanted, interface, min(_LINK_LIMIT_S, call.limit_s / 4))
 
 
-def _require_link(call: Call, kernel: Kernel, wanted: WantedAddress, interface: KernelInterface, wait_s: float) -> None:
+def _require_link(
+    call: Call,
+    kernel: Kernel,
+    wanted: WantedAddress,
+    interface: KernelInterface,
+    wait_s: float,
+    *,
+    is_start: bool = True,
+) -> None:
     """Fail the action if the interface needs a carrier, and has none within `wait_s`.
 
+    The wait follows the query of the other members, because the ports of a switch do not all return at once.
     The result is never "not running". After such a probe, the cluster would start the address on a second node.
     """
-    if interface.has_link or not _needs_link(call, wanted, interface):
+    deadline = time.monotonic() + call.limit_s - 1
+    if interface.has_link or not _needs_link(call, wanted, interface, is_start=is_start):
         return
+    wait_s = min(wait_s, deadline - time.monotonic())
     if not wait_for(lambda: (kernel.interface(interface.name) or interface).has_link, wait_s, 0.05):
         fail(Exit.GENERIC, f"{interface.name} has no link")
 
 
-def _needs_link(call: Call, wanted: WantedAddress, interface: KernelInterface) -> bool:
-    """Return the value of check_link_status, or its default for this resource.
-
-    The default spares the configurations that work without a carrier. With `nic`, the interface may be a direct cable
-    to the failed peer. The carrier of a bridge or TUN device may depend on a resource that starts later. Without
-    retries, the address would stay stopped after a switch outage.
-    """
+def _needs_link(call: Call, wanted: WantedAddress, interface: KernelInterface, *, is_start: bool) -> bool:
+    """Return the value of check_link_status. By default, return whether leaving this node can help."""
     if call.text("check_link_status"):
         return call.flag("check_link_status")
-    if wanted.nic or wanted.is_loopback or interface.kind in ("bridge", "tun"):
-        return False
+    is_bridge = interface.kind == "bridge"
+    if wanted.is_loopback or interface.kind == "tun" or (is_bridge and not _has_ports(interface)):
+        return False  # The carrier may depend on a resource that starts later.
     delay = tool_output("crm_resource", "--resource", call.instance, "--meta", "--get-parameter", "start-retry-delay")
-    return any(digit in delay for digit in "123456789")
+    if not any(digit in delay for digit in "123456789"):
+        return False  # Without retries, the address could stay stopped after the link has returned.
+    # On the other members, the namespace may not exist yet.
+    carriers = None if call.text("network_namespace") else carriers_of_other_members(wanted.ip, wanted.nic)
+    if carriers and True in carriers.values():
+        return True
+    if wanted.nic or is_bridge:
+        return False  # The interface may be a direct cable to the failed peer.
+    if is_start:
+        return True  # Without a carrier, the address could not be announced.
+    if carriers is None or None in carriers.values():
+        return True
+    # No reachable member has a carrier. If this node is isolated, only fencing makes it safe to keep its services.
+    return not carriers and not _has_fencing()
+
+
+def _has_ports(bridge: KernelInterface) -> bool:
+    return any(Path("/sys/class/net", bridge.name).glob("brif/*"))
+
+
+def _has_fencing() -> bool:
+    state = tool_output("crm_node", "--state", "")
+    return bool(state) and msgspec.json.decode(state, type=ClusterState).has_fencing
 
 
 def _has_address_label(call: Call, wanted: WantedAddress) -> bool:
@@ -669,7 +702,7 @@ def _monitor(call: Call) -> Exit:
         if not interface.up:
             fail(Exit.GENERIC, f"{wanted.ip} is on {found[0].interface}, which is down")
         patience_s = 0 if call.text("check_link_status") else min(_LINK_OUTAGE_S, call.limit_s / 2)
-        _require_link(call, kernel, wanted, interface, patience_s)
+        _require_link(call, kernel, wanted, interface, patience_s, is_start=False)
     if found[0].duplicate:
         fail(Exit.GENERIC, f"{wanted.ip} is in use on this link: duplicate address detection failed")
     if not call.is_probe and interface.resolves:

@@ -19,6 +19,7 @@ PROGRAMS = {
     "postgresql-preflight": entry_points.POSTGRESQL_PREFLIGHT,
     "service-files": entry_points.FILE_INSPECTION,
     "sbd": entry_points.SBD_INSPECTION,
+    "carrier": entry_points.CARRIER_INSPECTION,
     "relay": entry_points.REMOTE_INSPECTION,
 }
 """The module for each topic. A request cannot name any other program."""

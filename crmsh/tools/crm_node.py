@@ -10,7 +10,7 @@ from crmd.client import Client
 from crmd.messages import ClusterState
 from crmsh.invocation.cib_selection import acting_user, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
-from crmsh.tools.crm_node_state import read_state
+from crmsh.tools.crm_node_state import read_carriers, read_state
 from crmsh.tools.xpath_queries import elements_at
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
@@ -34,6 +34,13 @@ TOOL = Tool(
             REQUIRED,
             "NAMES",
         ),
+        Option(
+            "carriers",
+            ("--carriers",),
+            "print as JSON whether up to eight other members have a carrier for this IP address",
+            REQUIRED,
+            "ADDRESS[%INTERFACE]",
+        ),
         Option("remove", ("-R", "--remove"), "remove a node from the cluster (requires --force)", REQUIRED, "NAME"),
         Option("force", ("-f", "--force"), "confirm --remove"),
         Option("cluster", ("-C", "--corosync"), "ignored: ha.cf selects the cluster stack"),
@@ -41,7 +48,7 @@ TOOL = Tool(
     ),
     words=True,
 )
-COMMANDS = ("name", "cluster-id", "list", "partition", "quorum", "name-for-id", "state", "remove")
+COMMANDS = ("name", "cluster-id", "list", "partition", "quorum", "name-for-id", "state", "carriers", "remove")
 NO_SUCH, UNSAFE = 105, 107
 
 
@@ -68,6 +75,9 @@ def _answer(call: ToolCall) -> int:
     with Client.connect(user=acting_user()) as client:
         if command == "state":
             call.write(msgspec.json.encode(read_state(client, given.get("state").split(","))).decode() + "\n")
+            return 0
+        if command == "carriers":
+            call.write(msgspec.json.encode(read_carriers(client, given.get("carriers"))).decode() + "\n")
             return 0
         state = client.state()
         if command == "quorum":

@@ -1,18 +1,28 @@
-"""`crm_node --state`: the membership and selected attributes, for agents that coordinate their instances."""
+"""`crm_node --state` and `--carriers`: facts about other nodes, for agents that depend on them."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection
+lazy from concurrent.futures import ThreadPoolExecutor
+
+import msgspec
 
 from cib.editing.replication_records import stored_records
 from cib.tree.xml import Element
 from cib.values.scalars import is_false
-from crmd.client import Client
+from crmd.client import Client, ClientError
 from crmsh.tools.xpath_queries import elements_at, literal
+from ipc import exit_codes
 from ocf.lib.cluster_state import ClusterState, NodeState
 from ocf.postgres.records import record_name
+lazy from ocf.lib.carriers import Carriers
 
 _FENCING_OPTIONS = ("fencing-enabled", "stonith-enabled")
+_CARRIER_S = 4.0
+"""How long a member has to answer. A member behind a failed switch remains listed until `deadtime` has passed."""
+_ASKED_MAX = 8
+"""In a larger cluster, an even sample of the members is asked, because every monitor of every address asks again."""
 
 
 def read_state(client: Client, names: Collection[str]) -> ClusterState:
@@ -49,6 +59,27 @@ def read_state(client: Client, names: Collection[str]) -> ClusterState:
         records=records,
         orphans={} if any(record_name(each) in names for each in records) else _orphans(client, records),
     )
+
+
+def read_carriers(client: Client, address: str) -> Carriers:
+    """Ask the other members whether they have a carrier for an address, and omit those that do not answer."""
+    state, carriers = client.state(), dict[str, bool | None]()
+
+    def ask(node: str) -> None:
+        try:
+            with Client.connect(timeout_s=_CARRIER_S) as own:
+                output = own.inspect_node(node, "carrier", address.encode())
+        except ClientError as error:
+            if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+                raise
+            return
+        if output.code != exit_codes.TRY_AGAIN:
+            carriers[node] = None if output.code else msgspec.json.decode(output.out, type=bool)
+
+    others = [name for name in state.members if name != state.node]
+    with ThreadPoolExecutor(_ASKED_MAX) as pool:
+        list(pool.map(ask, others[:: math.ceil(len(others) / _ASKED_MAX) or 1]))
+    return carriers
 
 
 def _orphans(client: Client, records: dict[str, str]) -> dict[str, str]:

@@ -104,6 +104,8 @@ def _parameters(node: str, instance: Instance, address: Address, objects: Resour
     found = {"ip": address.ip, "cidr_netmask": str(address.prefix), "nic": nic, **instance.announcements}
     if vmac:  # Refresh the switches' MAC tables, as VRRP advertisements did.
         found["arp_count_refresh"] = "1"
+    if "dont_track_primary" in instance.places or "no_track" in options:
+        found["check_link_status"] = "false"
     if broadcast := options.get("brd") or options.get("broadcast"):
         found["broadcast"] = broadcast
     if "noprefixroute" in options:

@@ -119,7 +119,9 @@ def test_group_placement_matches_vrrp(seed):
 def test_node_with_a_down_link_or_pending_check_gets_no_address():
     _, copy = imported(instance("priority 150"), instance("priority 100"))
     assert [where(copy, {"n1": {"link-eth0": link}, "n2": {}}, "n2") for link in (1, 0, None)] == ["n1", "n2", "n2"]
-    assert "track-link-eth0" not in parameters(instance("dont_track_primary"))
+    untracked = parameters(instance("dont_track_primary"))
+    assert "track-link-eth0" not in untracked
+    assert [each["check_link_status"] for name, each in untracked.items() if name.startswith("ip-")] == ["false"]
 
 
 def test_nopreempt_on_the_preferred_node_prevents_failback_after_a_weight_change():
