@@ -48,7 +48,12 @@ def promote(instance: Instance) -> None:
         with suppress(QueryError):
             memory.is_misconfigured = not instance.queries.standby_status().configuration.can_reload
     memory.steady = None
-    record = _record_promotion(instance)
+    former, record = _record_promotion(instance)
+    if former is not None and former.primary not in instance.cluster.present:
+        try:
+            upkeep.keep_wal_of_lost_primary(instance)
+        except (AgentError, OSError) as error:
+            instance.warnings.append(f"the WAL archive may lack the last files of {former.primary}: {error}")
     instance.data.set_lineage(record.lineage)
     instance.data.unmark()
     if memory.resumes_with is None:
@@ -67,7 +72,8 @@ def promote(instance: Instance) -> None:
     instance.publish(Report(State.PRIMARY, memory.token, addresses=memory.addresses), PRIMARY_SCORE)
 
 
-def _record_promotion(instance: Instance) -> Record:
+def _record_promotion(instance: Instance) -> tuple[Record | None, Record]:
+    """Write the promotion to the record, and return the previous and the new record."""
     cluster, memory, deadline = instance.cluster, instance.memory, time.monotonic() + _RECORD_S
     while True:
         error = "the cluster's state is not available"
@@ -78,16 +84,16 @@ def _record_promotion(instance: Instance) -> Record:
             if verdict.score == NEVER:
                 cluster.set_score(instance.node, NEVER)
                 fail(Exit.GENERIC, f"not promoted: {verdict.reason or 'the instance may lack acknowledged commits'}")
-            record = cluster.record
-            if record is not None and can_resume(instance):
+            former = cluster.record
+            if former is not None and can_resume(instance):
                 if may_restart_unrecorded(cluster.state):
-                    return record
-                record = after_restart(record)
+                    return former, former
+                record = after_restart(former)
             else:
                 memory.resumes_with = None
-                record = after_promotion(record, instance.node, token, instance.data.system_id())
+                record = after_promotion(former, instance.node, token, instance.data.system_id())
             if not (error := cluster.write_record(record)):
-                return record
+                return former, record
         if time.monotonic() > deadline:
             fail(Exit.GENERIC, f"cannot record the promotion: {error}")
         time.sleep(4 * _RETRY_S)

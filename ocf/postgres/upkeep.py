@@ -77,11 +77,34 @@ def take_over_backlog(instance: Instance) -> None:
     if instance.data.is_marked():
         names = [name for name in names if name.endswith(".history")]
     if names and is_same_value(instance.config.value("archive_mode"), "on"):
-        instance.backlog.create_directory()
-        if instance.config.write():
-            instance.server.reload()
+        _prepare_backlog(instance)
         instance.backlog.take_over(names)
-        instance.memory.last_archiving = None
+
+
+def keep_wal_of_lost_primary(instance: Instance) -> None:
+    """Queue the WAL that this standby has received, because its absent primary may not have archived all of it.
+
+    Call this before the promotion, whose checkpoint removes these files.
+    """
+    config = instance.config
+    if instance.data.is_marked() or not (
+        is_same_value(config.value("archive_mode"), "on") and _archive_command(instance)
+    ):
+        return
+    if names := instance.backlog.received(instance.data.timeline()):
+        _prepare_backlog(instance)
+        instance.backlog.add_spares(names)
+
+
+def _prepare_backlog(instance: Instance) -> None:
+    instance.backlog.create_directory()
+    if instance.config.write():
+        instance.server.reload()
+    instance.memory.last_archiving = None
+
+
+def _archive_command(instance: Instance) -> str:
+    return "" if instance.config.value("archive_library") else instance.config.value("archive_command")
 
 
 def archive_backlog(instance: Instance) -> None:
@@ -92,8 +115,10 @@ def archive_backlog(instance: Instance) -> None:
     if memory.last_archiving is None or time.monotonic() > memory.last_archiving + _ARCHIVE_RETRY_S:
         memory.last_archiving = time.monotonic()
         with suppress(AgentError, OSError):
-            if (command := instance.config.value("archive_command")) and not instance.config.value("archive_library"):
+            if command := _archive_command(instance):
                 backlog.run(command)
-    instance.warnings.append(
-        f"the WAL archive lacks the files in {backlog.directory}. If this persists, see {backlog.log}"
-    )
+    if backlog.own_files():
+        instance.warnings.append(
+            f"the WAL archive lacks the files in {backlog.directory}. If this persists, see {backlog.log}. "
+            "If the archive rejects them because it has them already, delete the directory"
+        )

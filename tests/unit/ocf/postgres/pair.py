@@ -100,6 +100,7 @@ class Pair:
         self.settings = ""
         self.lost = set()
         """The names of the nodes that are absent and not fenced."""
+        self.fenced = set()
         network = f"127.{random.SystemRandom().randrange(1, 255)}.{os.getpid() % 255}"
         with socket.create_server(("127.0.0.1", 0)) as unused:
             self.port = unused.getsockname()[1]
@@ -131,6 +132,7 @@ class Pair:
     def tool_output(self, *_command):
         nodes = {each.name: NodeState(True, True, False, attributes=each.attributes) for each in self.nodes}
         nodes |= {name: NodeState(False, False, False, attributes=nodes[name].attributes) for name in self.lost}
+        nodes |= {name: NodeState(False, False, True) for name in self.fenced}
         orphans = {name: text for name, text in self.records.items() if name != self.resource}
         return msgspec.json.encode(ClusterState(1, True, True, True, nodes, {}, self.records, orphans))
 

@@ -3,11 +3,13 @@
 import os
 import shutil
 import signal
+import time
 
 import pytest
 
 from ocf.agent import Exit
 from ocf.postgres import standby as standby_role
+from ocf.postgres import upkeep
 from ocf.postgres.promotion_rules import NEVER, after_forced_promotion
 from ocf.postgres.records import State
 from tests.postgresql import NEEDS_NEWER, NEWER
@@ -311,6 +313,42 @@ def test_a_switchover_archives_the_backlog_and_skips_a_foreign_timeline():
         b.act("demote")
         pair.promote(a)
         assert a.sql("select timeline_id from pg_control_checkpoint()") == "5"
+
+
+@pytest.mark.parametrize("accepts_duplicates", [True, False])
+def test_a_failover_archives_the_wal_that_the_lost_primary_has_left(accepts_duplicates, monkeypatch):
+    monkeypatch.setattr(upkeep, "_ARCHIVE_RETRY_S", 0)
+    with pair_of_servers() as pair:
+        a, b = pair.nodes
+        archive, gate = a.home / "archive", a.home / "closed"
+        archive.mkdir()
+        shutil.chown(archive, "postgres")
+        duplicate = f"cmp %p {archive}/%f" if accepts_duplicates else "false"
+        copy = f"test -e {archive}/%f && {duplicate} || (test ! -e {archive}/%f && cp %p {archive}/%f)"
+        pair.settings = f"archive_mode=on; archive_command='test ! -e {gate} && ({copy})'"
+        pair.create()
+
+        def write_segment():
+            return a.sql("insert into t values (2)", "select pg_walfile_name(pg_switch_wal() - 1)")
+
+        first = write_segment()
+        pair.until(lambda: (a.data / f"pg_wal/archive_status/{first}.done").exists())
+        gate.touch()
+        missing = [write_segment() for _ in range(2)]
+        a.sql("insert into t values (3)")
+        a.pg_ctl("stop", "-m", "immediate")
+        pair.fenced.add("a")
+        assert b.act("promote") == Exit.OK
+        b.sql("checkpoint")
+        for _ in range(5):  # An unreachable archive does not use up the attempts.
+            assert b.check() == Exit.OK
+            time.sleep(0.3)
+        gate.unlink()
+        b.sql("insert into t values (4)", "select pg_switch_wal()")  # This wakes the archiver.
+        pair.until(lambda: not (b.home / "data.unarchived").exists(), b)
+        for name in missing:
+            assert (archive / name).read_bytes() == (a.data / "pg_wal" / name).read_bytes()
+        assert "archive" not in b.note
 
 
 def test_a_hung_archiver_does_not_block_a_demotion():
