@@ -51,3 +51,19 @@ def test_example_has_its_documented_effect(example: Block, expected: str, tmp_pa
     )
     assert done.returncode == 0, done.stderr
     assert expected in done.stdout + run(cib, "configure show").out
+
+
+def test_scores_of_the_read_only_address_do_not_choose_the_primary(tmp_path: Path) -> None:
+    cib = tmp_path / "cib.xml"
+    cib.write_text(EMPTY)
+    example = block("postgresql.md", "This address runs on a standby").text.replace("rule 10:", "rule 5000:")
+    cluster = ("node n1", "node n2", "property stonith-enabled=false no-quorum-policy=ignore")
+    database = ("primitive db ocf:pacekeeper:Stateful", "clone dbs db meta promotable=true")
+    assert not run(cib, "configure", *cluster, *database, *example.splitlines(), force=True).failed
+    simulate = f"crm_simulate --xml-file {cib} --simulate --save-output {cib}"
+    script = f"""{simulate} --node-up n1 --node-up n2 >/dev/null
+        crm_attribute -N n1 -l reboot -n master-db -v 1000; crm_attribute -N n2 -l reboot -n master-db -v 100
+        {simulate}"""
+    environment = {**os.environ, "CIB_file": str(cib), "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    done = subprocess.run(["bash", "-ec", script], env=environment, capture_output=True, text=True, check=True)
+    assert "Promoted: [ n1 ]" in done.stdout
