@@ -278,3 +278,19 @@ def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
         survives_a_power_cut_and_a_reboot(site, *nodes)
         join(site, "node3")
         is_well(site, "node3")
+
+
+@pytest.mark.long(seconds=70, watches=("host/setup/removed_node_keys.py", "host/stack/key_rotation.py"))
+def test_removing_a_node_that_is_off_replaces_both_keys() -> None:
+    with machines(3, packages=("corosync",)) as site:
+        site.install()
+        begin(site, "node2", "node3")
+        keys = "sha256sum /etc/corosync/authkey /etc/ha.d/authkeys"
+        before = site.do(keys).splitlines()
+        site.do("crm cluster stop", "node3")
+        site.lab.power_cut("node3")
+        assert "node3 cannot rejoin" in site.do("crm cluster remove -y --powered-off node3 2>&1")
+        assert site.do(keys) == site.do(keys, "node2")
+        assert set(before).isdisjoint(site.do(keys).splitlines())
+        site.says("crm_node -p", "node1 node2")
+        assert site.lab.fencings == []
