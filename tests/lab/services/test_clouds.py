@@ -102,6 +102,7 @@ def survives(site: CloudSite, address: str, actions: list[str]) -> None:
     assert_ready_to_fail_over(site.lab["n1"])
     site.lab["n1"].pause()
     site.wait_served(address, "n2")
+    site.wait("the fencing has ended", lambda: len(site.lab.fencings) >= len(actions))  # The failover follows "off".
     assert [(action, name) for _, action, name in site.lab.fencings] == [(action, "n1") for action in actions]
     site.connect("n1")
     site.lab["n1"].start()
