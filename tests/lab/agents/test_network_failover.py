@@ -73,6 +73,8 @@ def test_address_stays_until_another_node_has_a_carrier(make_cluster):
 def test_address_stays_if_the_switch_also_carries_the_heartbeats(make_cluster, count):
     lab = make_cluster(count).lab
     start_address(lab, NETWORK)
+    # This is the default with a real power device. The effect of the lab's agent is unknown to the cluster.
+    lab["node1"].run(["crm", "-w", "configure", "property", "no-quorum-policy=freeze"])
     with lab.switch_outage():
         for node in lab.nodes.values():
             node.run(["sh", "-ec", UNPLUG])
