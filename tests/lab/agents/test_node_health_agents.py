@@ -75,8 +75,8 @@ def test_address_follows_the_link_and_recovers_after_all_nodes_have_lost_it(make
         "primitive vip ocf:pacekeeper:IPaddr2 ip=192.0.2.9 nic=lan op monitor interval=1s\n"
         "location first vip 10: node1\nlocation never vip -inf: db7"
     )
-    for command in block("agents.md", "fail over instead").commands:
-        site.here(command)
+    site.here("crm resource meta vip set start-retry-delay 5s")
+    site.here("crm resource param vip set check_link_status true")
     site.placed(vip="node1")
     for node, state, holder in ((nodes[0], "down", "node2"), (nodes[1], "down", None), (nodes[0], "up", "node1")):
         node.run(["ip", "link", "set", "port", state])
