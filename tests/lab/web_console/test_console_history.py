@@ -65,6 +65,10 @@ def test_a_rejoined_node_shows_the_failover_that_it_missed(make_cluster: Cluster
     with httpx2.Client(base_url=address.partition("/enter")[0], verify=known, trust_env=False, timeout=60) as browser:
         browser.get(address)
         lab.wait_for("the first page has it", lambda: "node1 lost" in browser.get("/").text)
+
+        def is_complete() -> bool:
+            return all(each["until"] for each in browser.get("/api/v1/history").json()["missing"])
+
+        lab.wait_for("node2 has answered in time", is_complete)
         history = browser.get("/api/v1/history").json()
-    assert [each for each in history["missing"] if not each["until"]] == []
     assert "node1 was fenced" in str(history["happenings"])
