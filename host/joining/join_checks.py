@@ -85,11 +85,11 @@ def about_pending_edits(inviting: str, trials: Mapping[str, ReloadResult]) -> It
 
 def about_bundles(document: Document, name: str) -> Iterator[Finding]:
     """Report the promotable bundles whose replicas could move to the new node, and start there without their data."""
-    for bundle in bundles_with_spare_host(document, name):
+    for identifier in bundles_with_spare_host(document, name):
         yield Finding(
-            f"a replica of the bundle {bundle} could move to {name}, and be promoted there without its data",
-            f"increase the bundle's 'replicas', or run 'crm configure location {bundle}-not-on-{name} {bundle} "
-            f"-inf: {name}' on a member",
+            f"a replica of the bundle {identifier} could move to {name}, and be promoted there without its data",
+            f"increase the bundle's 'replicas', or run 'crm configure location {identifier}-not-on-{name} "
+            f"{identifier} -inf: {name}' on a member",
         )
 
 
