@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import secrets
-import shlex
 
 from msgspec import Struct
 
@@ -14,6 +13,7 @@ from crmd.recorded.fencer_adapter import devices_of
 from host.corosync import local_corosync
 from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
+from lrmd.systemd.resource_units import units_of
 from manage.actions import shared_disks
 from manage.actions.edit_configuration import edit, read_copy, set_property
 from manage.actions.procedure import (
@@ -41,7 +41,7 @@ _JOURNALS_MIN = 8
 _FORMAT_S_MAX = 3600.0
 _OPERATIONS = "op start timeout=90s op stop timeout=100s op monitor interval=30s timeout=90s on-fail=fence"
 _IS_FREE = '[ ! -e "$1" ] || { [ -d "$1" ] && ! mountpoint -q "$1" && [ -z "$(ls -A "$1")" ]; }'
-_UNITS_ARE_OFF = 'for unit in $1; do ! systemctl is-enabled "$unit" && ! systemctl is-active "$unit" || exit; done'
+_STOP_UNITS = 'for unit; do ! systemctl -q is-active "$unit" || systemctl stop "$unit" || exit; done'
 
 
 class Filesystem(Struct, frozen=True):
@@ -113,11 +113,6 @@ def _check_machines(wanted: Filesystem, nodes: list[str], sbd_disks: list[str]) 
     run_everywhere(
         nodes, ["modprobe", "--dry-run", "--all", "dlm", wanted.kind], "cannot find the required kernel modules"
     )
-    # If systemd starts lvmlockd, the agent's start action never runs, and so never enables locking in lvm.conf.
-    units = "dlm lvmlockd lvmlocks" if wanted.uses_lvm else "dlm"
-    if enabled := _failing(nodes, _UNITS_ARE_OFF, units):
-        text = f"run 'systemctl disable --now {shlex.join(units.split())}' on {enabled}"
-        raise ProcedureError(f"only the cluster may start the locking daemons: {text}")
     if wanted.uses_lvm and (taken := _failing(nodes, '! vgs --shared "$1"', wanted.name("vg"))):
         raise ProcedureError(f"the volume group {wanted.name('vg')} already exists on {taken}: rename or remove it")
 
@@ -179,10 +174,14 @@ def _format(context: ProcedureContext, wanted: Filesystem, device: str) -> None:
 
 def _provide_daemon(context: ProcedureContext, wanted: Filesystem, name: str, agent: str, after: list[str]) -> str:
     """Return the resource that runs a locking daemon, creating it if necessary. A node can run only one such daemon."""
+    kind = agent.rpartition(":")[2]
     for element in read_copy(context.backend).root.iter("primitive"):
-        if element.get("type") == agent.rpartition(":")[2]:
+        if element.get("type") == kind:
             _require_running(context, element.get("id", ""))
             return element.get("id", "")
+    # The package has started the daemon. The agent must start it instead, which enables locking in lvm.conf.
+    stop = ["sh", "-c", _STOP_UNITS, "sh", *reversed(units_of("ocf", kind))]
+    run_everywhere(known_nodes(context.backend), stop, "cannot stop the packaged locking daemon")
     _add(context, wanted, name, agent, after)
     return name
 

@@ -33,7 +33,6 @@ HELD_BACK_S = 30
 
 def prepare(site: debian_site.Site) -> None:
     """As on a machine without Pacemaker's package, and with the times of a slow one."""
-    site.everywhere(block("cluster-filesystems.md", "## Setting up GFS2"))
     site.everywhere("rm -f /usr/lib/ocf/resource.d/pacemaker/controld")
     times = rf"/^\s*(token|consensus):/d; s/^totem \{{/&\n    token: {TOKEN_MS}/"
     site.everywhere(f"sed -i -E '{times}' /etc/corosync/corosync.conf")
@@ -51,6 +50,7 @@ def goes_on_writing(site: EmulatedSite, name: str) -> None:
 
 def set_up(site: EmulatedSite) -> None:
     site.wait_online(on="node1")
+    site.everywhere("systemctl enable --now dlm")  # As the package leaves it.
     name = site.transcript("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
     making = block("cluster-filesystems.md", "Create the filesystem")
     site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
@@ -91,6 +91,7 @@ def test_writes_block_until_hung_node_is_fenced_and_none_is_lost() -> None:
         site[lost].wait_boot(2)
         site.says("cat /proc/mounts", "/srv/data gfs2", on=lost)
         site.do("touch /run/enough; while [ -e /run/enough ]; do sleep 1; done", survivor)
+        assert site.ask("systemctl is-active dlm", lost) == "inactive\n", "the cluster started DLM after the boot"
         written = {line for name in site.names for line in acknowledged(site, name)}
         for name in site.names:
             assert written <= set(site.do("cat /srv/data/lines", name).split())

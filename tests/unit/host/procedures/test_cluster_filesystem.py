@@ -12,7 +12,7 @@ CREATE = "cluster init gfs2 -g /dev/two"
 def nodes(make_nodes, tmp_path):
     made = FakeSbd(make_nodes(*FENCING, engine="corosync")).nodes
     (tmp_path / "corosync.conf").write_text(node_list.new_conf("shop", "n1", ["10.0.0.1"]))
-    made.on("mountpoint|command -v|^modprobe|is-enabled|^mkfs|^blkid|^mkdir")
+    made.on("mountpoint|command -v|^modprobe|is-active|^mkfs|^blkid|^mkdir")
     return made
 
 
@@ -23,6 +23,7 @@ def test_filesystem_is_created_once_and_mounted_everywhere(nodes, monkeypatch):
     ran = nodes.crm(f"{CREATE} -y")
     assert not ran.failed, ran.err
     assert (nodes.ran("^mkfs"), nodes.cluster.where("gfs2-clusterfs")) == (["n1"], ["n1", "n2"])
+    assert sorted(nodes.ran("systemctl stop.*dlm.service")) == ["n1", "n2"]
 
 
 @pytest.mark.parametrize(
