@@ -46,6 +46,8 @@ class Device(msgspec.Struct, frozen=True):
     parameters: dict[str, str]
     provides: str = ""
     """The `provides` meta attribute: `unfencing` or an empty string."""
+    excluded: tuple[str, ...] = ()
+    """The nodes that the device must not fence, whatever its parameters or its agent report."""
 
     @property
     def priority(self) -> int:

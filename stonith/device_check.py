@@ -15,7 +15,7 @@ from stonith.agent_metadata import MetadataError
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction, is_same_node
 from stonith.device_registry import DeviceRegistry
 from stonith.events import AgentRan, DevicesChanged, RunAgent
-from stonith.host_mapping import in_static_list
+from stonith.host_mapping import may_fence
 from stonith.messages import DeviceAnswer
 
 OFF = 2
@@ -147,15 +147,11 @@ class Checkup:
         """Return whether a fence device can fence a node, or None if the agent's `status` action must be run to find
         out.
         """
+        if not may_fence(device, node):
+            return False
         if listed is not None:
             return self._registry.reaches_by_list(device, node, listed.exit_code, listed.output)
-        match self._registry.check(device):
-            case "none":
-                return True
-            case "static-list":
-                return in_static_list(device, node)
-            case _:
-                return None
+        return True if self._registry.check(device) in ("none", "static-list") else None
 
     def _record_status(self, device: Device, node: str, reply: _Reply) -> None:
         if self._registry.reaches_by_status(reply.exit_code):

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
-from stonith.host_mapping import in_static_list
+from stonith.host_mapping import may_fence
 
 
 class DeviceSearch:
@@ -49,11 +49,12 @@ class DeviceSearch:
         for device in self._device_registry.devices:
             if device.id in self._reaches:
                 continue
+            if not may_fence(device, self._target):
+                self._reaches[device.id] = False
+                continue
             match self._device_registry.check(device):
-                case "none":
+                case "none" | "static-list":
                     self._reaches[device.id] = True
-                case "static-list":
-                    self._reaches[device.id] = in_static_list(device, self._target)
                 case "dynamic-list":
                     self._ask(device, "list", None)
                 case "status":

@@ -97,6 +97,8 @@ def configured_check(device: Device) -> HostCheck | None:
 
 def may_fence(device: Device, target: str) -> bool:
     """Return False if the configuration alone rules out that the device can fence `target`."""
+    if spelled_in(device.excluded, target) is not None:
+        return False
     return configured_check(device) != "static-list" or in_static_list(device, target)
 
 

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.configuration import ConfiguredNode, FencingLevel, fencing_devices, fencing_topology, nodes
+from msgspec.structs import replace
+
+from cib.configuration import ConfiguredNode, FencingLevel, fencing_devices, fencing_topology, nodes, remote_nodes
 from cib.document import Document
+from cib.typed_views.status_view import remote_states
 from ipc.time_units import WallSeconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 from stonith.bmc_ownership import OwnershipFault, ownership_faults
@@ -50,7 +53,16 @@ def bmc_faults(document: Document) -> list[OwnershipFault]:
 def _enabled_devices(document: Document) -> list[Device]:
     # A stopped device must not be used. The administrator may know that its results cannot be trusted.
     every = [device for device in fencing_devices(document) if device.meta.get("target-role", "").lower() != "stopped"]
-    return [Device(each.id, each.type, each.parameters, each.meta.get("provides", "").lower()) for each in every]
+    devices = [Device(each.id, each.type, each.parameters, each.meta.get("provides", "").lower()) for each in every]
+    return [replace(each, excluded=_remote_names(document)) if each.is_sbd else each for each in devices]
+
+
+def _remote_names(document: Document) -> tuple[str, ...]:
+    """Return the remote nodes, including deleted ones that may still run resources.
+
+    An SBD agent reports success even if no daemon reads its message, and only members check their daemon.
+    """
+    return tuple(sorted({*remote_nodes(document), *(each.name for each in remote_states(document) if each.in_ccm)}))
 
 
 def device_query(document: Document, question: Question, name: str, timeout_ms: int) -> DeviceQuery:

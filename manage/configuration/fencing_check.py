@@ -218,6 +218,8 @@ def _unfenceable_reason(name: str, devices: tuple[Device, ...], levels: tuple[To
         mine = levels_for(name, levels)
     except UnreadableLevel:
         return ""  # Reported elsewhere, as an error in that level.
+    if not usable and any(name in device.excluded for device in devices):
+        return "SBD does not fence remote nodes, and no other fence device lists this node"
     if not usable:
         return "no fence device lists this node in pcmk_host_list or pcmk_host_map"
     ways = device_sets(usable, mine)

@@ -215,7 +215,7 @@ MEANINGS = {
     "upgrade.cannot-start": "The installed version would not start on a node.",
     "upgrade.compatibility-level": "A node stores a compatibility level, which no longer applies.",
     "upgrade.configuration": "The installed version rejects a part of the configuration.",
-    "upgrade.fence-device": "The installed version would not use a BMC device that could reset the wrong node.",
+    "upgrade.fence-device": "The installed version would not use a fence device, because its result cannot be trusted.",
     "upgrade.monitor": "The installed version would add a monitor that fails, or that the check cannot try.",
     "upgrade.not-run": "The upgrade check did not finish on a node.",
     "upgrade.other-version": "A remote node, guest node or arbiter runs another version than the members.",

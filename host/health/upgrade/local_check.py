@@ -5,9 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
+from cib.configuration import fenceable_nodes
 from cib.document import Document
 from crmd.client import ClientError
-from crmd.recorded.fencer_adapter import bmc_faults
+from crmd.recorded.fencer_adapter import bmc_faults, devices_of
 from heartbeat.preflight_checks import next_boot_errors
 from host.health.upgrade.agents import about_agents, about_boot_addresses
 from host.health.upgrade.default_monitors import about_default_monitors
@@ -23,12 +26,14 @@ from manage.cib_backend import Backend, own_name
 from manage.common.suggested_fix import advise
 from manage.configuration.agents_check import check_agents
 from manage.configuration.bmc_ownership_check import BMC_OWNERSHIP, remedy_for
+from manage.configuration.fencing_check import unreached_nodes
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.conditions import cluster_of
 from manage.status.health_check_results import by_severity
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
 from pengine.working_set.nodes import find_node
+from stonith.host_mapping import may_fence
 
 IDLE_MS = 15_000
 SECONDS_MAX = 90
@@ -92,6 +97,7 @@ def _about_configuration(document: Document) -> Iterator[Finding]:
         yield Finding.of(
             WRONG, "upgrade.fence-device", summary, fault.cause, remedy=remedy_for(fault), resources=(name,)
         )
+    yield from about_sbd_for_remote_nodes(document)
     for step in steps_when_managed(document):
         yield Finding.of(
             WRONG,
@@ -100,3 +106,13 @@ def _about_configuration(document: Document) -> Iterator[Finding]:
             remedy=advise("Show the scores", "crm_simulate", "-Ls"),
             resources=() if step.action == "fence" else (step.subject,),
         )
+
+
+def about_sbd_for_remote_nodes(document: Document) -> Iterator[Finding]:
+    """Yield a finding for each remote node that only an SBD device could fence in release 1.2."""
+    fencing = devices_of(document, concurrent=True)
+    for name in unreached_nodes(fencing, [], fenceable_nodes(document)):
+        if any(name in each.excluded and may_fence(replace(each, excluded=()), name) for each in fencing.devices):
+            summary = f"the installed version would not fence the remote node {name} with SBD"
+            remedy = advise("Add a power fence device for the node", "crm cluster fence-setup")
+            yield Finding.of(WRONG, "upgrade.fence-device", summary, remedy=remedy, node=name)

@@ -20,6 +20,7 @@ from lrmd.saved_state_files import RunDirectory
 from manage.cib_backend import LiveBackend
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import cib
+from tests.unit.crmsh.samples import EMPTY
 from tests.unit.fake_nodes import FakeNodes
 from tests.unit.host.test_member_consistency import ONE, TWO, now
 
@@ -60,6 +61,14 @@ def test_a_first_monitor_that_would_fail_is_critical(nodes, tmp_path):
     assert found() == [("wrong", ("web",))]
     nodes.succeeds("resource meta web set default-monitor false")
     assert found() == []
+
+
+@pytest.mark.parametrize(("hosts", "named"), [("", ["far"]), ("pcmk_host_list=n1,n2", [])])
+def test_a_remote_node_that_relies_on_sbd_is_critical(hosts, named):
+    copy = WorkingCopy.from_bytes(EMPTY.encode())
+    for line in ("node 1: n1", "primitive far ocf:pacemaker:remote", f"primitive sbd stonith:fence_sbd {hosts}"):
+        copy.enter(line)
+    assert [each.node for each in local_check.about_sbd_for_remote_nodes(copy.document)] == named
 
 
 def test_maintenance_mode_hides_no_move(nodes):

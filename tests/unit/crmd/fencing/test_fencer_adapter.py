@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
+from tests.unit.stonith.bench import Bench
 
 DEVICES = b"""<cib><configuration><resources>
 <primitive id="a" class="stonith" type="fence_a"/>
@@ -15,3 +18,20 @@ DEVICES = b"""<cib><configuration><resources>
 def test_stopped_device_is_not_used() -> None:
     devices = devices_of(Document.from_bytes(DEVICES), concurrent=True).devices
     assert [device.id for device in devices] == ["a"]
+
+
+SBD = b"""<cib><configuration><resources>
+<primitive id="sbd" class="stonith" type="fence_sbd"/>
+<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>
+</resources></configuration>
+<status><node_state id="deleted" uname="deleted" remote_node="true" in_ccm="5"/></status></cib>"""
+
+
+@pytest.mark.parametrize(("target", "is_used"), [("n2", True), ("far", False), ("FAR", False), ("deleted", False)])
+def test_sbd_fences_no_remote_node_even_if_it_has_a_slot(target, is_used) -> None:
+    bench = Bench()
+    bench.configure(*devices_of(Document.from_bytes(SBD), concurrent=True).devices)
+    bench.ask(target=target)
+    if bench.runs():
+        bench.answer(0, "n2\nfar\ndeleted\n")
+    assert [each.action for each in bench.runs()] == ["off"] * is_used
