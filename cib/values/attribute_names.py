@@ -38,6 +38,7 @@ DELAY = "#delay:"
 """The name prefix under which an attribute update sets the attribute's dampening delay, in milliseconds."""
 UTILIZATION = "#utilization:"
 """The name prefix of a transient utilization attribute everywhere but in the CIB, which has a separate set for them."""
+NOT_READY = "not-ready"
 
 
 def attribute_id(set_id: str, name: str) -> str:
