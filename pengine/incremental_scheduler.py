@@ -4,7 +4,7 @@ After each run, the settled components are cached (see `pengine.incremental.inde
 settled if it needs no actions and produces no notices. The next run skips it unless one of its inputs has changed:
 
 - Its resources, constraints and histories are compared by identity, which `ClusterState.apply` preserves. Its fail
-  counts and promotion scores are compared by value.
+  counts, promotion scores and `not-ready` entries are compared by value.
 - A change of options, defaults, tags, tickets, configured nodes, quorum or the agents' advice forces a full run. So
   does a ticket's expiry.
 - Node states are compared as the run computes them. If nodes have only become unavailable, unaffected components are

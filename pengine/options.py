@@ -50,6 +50,8 @@ class Options(msgspec.Struct):
     health_green: int
     health_yellow: int
     health_red: int
+    checks_health: bool
+    """Whether the background health check is enabled."""
 
 
 def options_of(values: Mapping[str, str], *, halts_before_takeover: bool = False) -> Options:
@@ -88,4 +90,5 @@ def options_of(values: Mapping[str, str], *, halts_before_takeover: bool = False
         health_green=options.score("node-health-green"),
         health_yellow=options.score("node-health-yellow"),
         health_red=options.score("node-health-red"),
+        checks_health=options.milliseconds("health-check-interval") > 0,
     )

@@ -9,6 +9,7 @@ from cib.tree.xml import Element
 from cib.values.attribute_names import (
     FAIL_COUNT,
     LAST_FAILURE,
+    NOT_READY,
     PROMOTION_SCORE,
     SHUTDOWN,
     attribute_id,
@@ -16,7 +17,7 @@ from cib.values.attribute_names import (
     transient_place,
 )
 
-_BUILT_IN = (SHUTDOWN, "standby", "maintenance", "terminate", "site-name", "resource-discovery-enabled")
+_BUILT_IN = (SHUTDOWN, NOT_READY, "standby", "maintenance", "terminate", "site-name", "resource-discovery-enabled")
 _BUILT_IN_PREFIXES = ("#", FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE)
 _NAMING = {
     "expression": "attribute",

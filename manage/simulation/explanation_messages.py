@@ -170,6 +170,10 @@ _CAUSES = {
         "Let the cluster manage it [crm resource manage|{detail}]",
     ),
     "tie-present": ("{subject} and {node} have the same score, and it already runs on {subject}", ""),
+    "tie-ready": (
+        "{subject} and {node} have the same score, and the health check found {node} not ready for {detail}",
+        "Show the obstacles [crm cluster health]",
+    ),
     "tie-fewer": (
         "{subject} and {node} have the same score, and {subject} had fewer resources assigned ({detail})",
         "",

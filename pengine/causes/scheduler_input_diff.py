@@ -11,7 +11,16 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cib.values.attribute_names import DRILL, DRILL_STANDBY, FAIL_COUNT, SHUTDOWN, FailureName, base_name, failures_of
+from cib.values.attribute_names import (
+    DRILL,
+    DRILL_STANDBY,
+    FAIL_COUNT,
+    NOT_READY,
+    SHUTDOWN,
+    FailureName,
+    base_name,
+    failures_of,
+)
 from cib.values.scalars import is_true, score_or
 from ipc.access.secret_masking import masked_output
 from pengine.causes.incident_events import Code, Occurrence
@@ -167,7 +176,8 @@ def _attributes(old: NodeStatus, new: NodeStatus) -> Iterator[Change]:
     node, was, now = new.name or "", _values(old.transient), _values(new.transient)
     for name in was | now:
         value = now.get(name)
-        if was.get(name) == value or name.startswith("#"):
+        # Readiness only selects the target of a move that has another cause.
+        if was.get(name) == value or name.startswith("#") or name == NOT_READY:
             continue
         if (failure := FailureName.parse(name)) is not None:
             if not name.startswith(FAIL_COUNT):

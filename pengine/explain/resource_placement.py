@@ -36,6 +36,7 @@ from pengine.explain.ban_reasons import (
 )
 from pengine.explain.explanation_types import ActionView, Explanation, NodeScore, PartView, Reason
 from pengine.explain.promotion_reasons import promotion_outcome, promotion_reason
+from pengine.placement.readiness import unready_resources
 from pengine.status.retryable_failures import recorded_name
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
@@ -200,6 +201,13 @@ class _Explainer:
         if choice.rule == "preferred":
             target = resource.found.migration_target
             return Reason("tie-migration" if target is not None else "tie-capable", chosen)
+        if set(counts).isdisjoint(_names(resource.found.running_on)):
+            here, there = (
+                unready_resources(self._cluster, resource, self._cluster.node_by_name[name.lower()])
+                for name in (chosen, other)
+            )
+            if len(here) < len(there):
+                return Reason("tie-ready", chosen, detail=", ".join(there))
         strategy = self._cluster.options.placement_strategy
         if strategy == "balanced" and _capacities_differ(self._cluster, chosen, other):
             return Reason("tie-capacity", chosen)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, NOT_READY
 from pengine.document.cluster_state import ClusterState, NameValueBlock, NodeStatus, ResourceHistory
 
 _ABOUT_RESOURCES = (FAIL_COUNT, LAST_FAILURE, "master-")
@@ -50,22 +50,25 @@ def changed_resources(old: NodeStatus, new: NodeStatus) -> list[str] | None:
     histories = _changed_histories(old.resources, new.resources)
     if attributes is None or histories is None:
         return None
-    for attribute in attributes:
+    for attribute, value in attributes:
+        if attribute == NOT_READY:
+            histories += value.split()
         for prefix in _ABOUT_RESOURCES:
             if attribute.startswith(prefix):
                 histories.append(attribute[len(prefix) :].partition("#")[0])
     return histories
 
 
-def _changed_attributes(old: NameValueBlock, new: NameValueBlock) -> set[str] | None:
+def _changed_attributes(old: NameValueBlock, new: NameValueBlock) -> set[tuple[str, str]] | None:
+    """Return the old and the new name-value pairs of the attributes that differ."""
     if old is new:
         return set()
     if old.has_rules or new.has_rules or [one.id for one in old.sets] != [one.id for one in new.sets]:
         return None
-    changed: set[str] = set()
+    changed: set[tuple[str, str]] = set()
     for before, after in zip(old.sets, new.sets, strict=True):
         if before.pairs != after.pairs:
-            changed.update(name for name, _ in set(before.pairs) ^ set(after.pairs))
+            changed.update(set(before.pairs) ^ set(after.pairs))
     return changed
 
 

@@ -32,6 +32,7 @@ from pengine.constants import (
     UNKNOWN,
 )
 from pengine.document.constraints import LocationDefinition, SetDefinition
+from pengine.placement.readiness import FIRST_NODE_SCORE, first_node_counts, is_first_node_preference
 from pengine.status.failcounts import is_being_cleared, reaches_threshold
 from pengine.status.migration_history import unfinished_migration_target
 from pengine.working_set.action_creation import request_task
@@ -260,6 +261,10 @@ def apply_node_criteria(cluster: Cluster) -> None:
     if cluster.options.shutdown_lock:
         for resource in cluster.resources:
             _apply_shutdown_lock(cluster, resource)
+    # The wizard's preferences get their scores last, because they depend on the other scores.
+    first_nodes = list(filter(is_first_node_preference, cluster.locations))
+    for location in first_nodes:
+        location.scores = dict.fromkeys(location.scores, 0)
     for location in reversed(cluster.locations):
         apply_location(cluster, location.resource, location)
     for resource in cluster.resources:
@@ -276,6 +281,11 @@ def apply_node_criteria(cluster: Cluster) -> None:
                 _apply_failures(cluster, resource, node)
             if exclusive:
                 _apply_exclusive_discovery(cluster, resource, node)
+    for location in first_nodes:
+        (index,) = location.scores
+        if first_node_counts(cluster, location.resource, cluster.nodes_by_index[index]):
+            location.scores[index] = FIRST_NODE_SCORE
+            apply_location(cluster, location.resource, location)
 
 
 def _freeze_remote_nodes(cluster: Cluster) -> None:

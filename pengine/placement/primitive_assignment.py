@@ -11,6 +11,7 @@ from pengine.placement.assignment_interface import Assigner
 from pengine.placement.colocation_scores import any_available, apply_colocation
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.node_ranking import best_nodes, find_usable_nodes
+from pengine.placement.readiness import readier_node
 from pengine.placement.remote_node_evacuation import evacuating_member
 from pengine.placement.undo_assignment import cancel_start, unassign
 from pengine.placement.utilization import ban_insufficient_nodes
@@ -113,7 +114,7 @@ def _assign_unmanaged(cluster: Cluster, resource: Resource, stop_if_fail: bool) 
 
 
 def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> None:
-    """Assign a primitive to its best node. The preferred or current node wins a tie."""
+    """Assign a primitive to its best node. The preferred or current node wins a tie, and then a ready node."""
     scores = resource.placement.allowed.scores
     current = current_node(resource)
     ranked = best_nodes(cluster, scores, current)
@@ -145,9 +146,11 @@ def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_
         chosen = current
         rule = "present"
     tied = _tied(ranked, scores)
-    cluster.ledger.choose(resource.id, chosen.index, rule, tied)
     if tied and rule == "score" and best_score >= 0:
         cluster.asked_for_load.add(resource.outermost().id)
+        if ready := readier_node(cluster, resource, [cluster.nodes_by_index[index] for index, _ in tied]):
+            chosen = ready
+    cluster.ledger.choose(resource.id, chosen.index, rule, tied)
     assign_to_node(cluster, resource, chosen, forced=False, stop_if_fail=stop_if_fail)
 
 

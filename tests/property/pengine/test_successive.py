@@ -12,6 +12,7 @@ from lxml import etree
 from cib.document import Document
 from cib.errors import CibError
 from cib.patchset import Patch, diff
+from cib.values.attribute_names import NOT_READY
 from manage.simulation.status_updates import write_changes
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome, schedule
@@ -70,6 +71,19 @@ def move_node(document: Document, chance: Random) -> None:
         etree.SubElement(attributes, "nvpair", {"id": "put-aside-standby", "name": "standby", "value": "true"})
 
 
+def list_as_not_ready(document: Document, chance: Random) -> None:
+    """Give a node new entries in its attribute `not-ready`."""
+    names = [each.get("id", "") for each in document.root.iterfind("configuration/resources/*")]
+    if states := list(document.root.iterfind("status/node_state")):
+        value = " ".join(name for name in names if chance.randrange(2))
+        state = chance.choice(states)
+        for tag in ("transient_attributes", "instance_attributes", "nvpair"):
+            identifier = f"{state.get('id')}-{tag}"
+            found = state.find(f"{tag}[@name='{NOT_READY}']" if tag == "nvpair" else tag)
+            state = found if found is not None else etree.SubElement(state, tag, id=identifier)
+        state.attrib.update({"name": NOT_READY, "value": value})
+
+
 def patch_to(before: Document, after: Document) -> Patch:
     """The patch from one document to another, with the version that it leads to."""
     version = before.version
@@ -78,10 +92,11 @@ def patch_to(before: Document, after: Document) -> Patch:
     return Patch.from_xml(diff(before, after).to_xml())
 
 
-def follow(seed: int, *, cloned: bool = False) -> int:
+def follow(seed: int, *, cloned: bool = False, unready: bool = False) -> int:
     """Compare the decisions about a random cluster while it lives; return how often something was left out.
 
-    With `cloned` it has clones on all nodes, and nodes come and go more often.
+    With `cloned` it has clones on all nodes, and nodes come and go more often. With `unready`, the nodes' readiness
+    changes in every step.
     """
     chance = Random(seed)
     document = versioned(generate(seed, basic=cloned or seed % 2 == 0))
@@ -101,6 +116,8 @@ def follow(seed: int, *, cloned: bool = False) -> int:
         names = outcome.placements.keys()
         assert told(outcome, names) == told(whole, names), f"seed {seed}, step {number}"
         after = changed(document, whole, chance, number, cloned)
+        if unready:
+            list_as_not_ready(after, chance)
         try:
             live.update(patch_to(document, after))
         except CibError:
@@ -130,3 +147,9 @@ def test_clones_that_lose_a_node_match_a_full_run() -> None:
 @pytest.mark.timeout(0 if BULK else 1200)
 def test_skipping_unchanged_resources_matches_a_full_run() -> None:
     assert try_seeds(follow, CLUSTERS) > CLUSTERS
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(0 if BULK else 1200)
+def test_changes_of_readiness_match_a_full_run() -> None:
+    assert try_seeds(partial(follow, unready=True), CLUSTERS) > CLUSTERS // 2
