@@ -15,7 +15,15 @@ from cib.document import Document
 from cib.tree.xml import Element, elements, finder, name_of
 from cib.typed_views.claims import records_of
 from cib.validation.id_integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
-from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, LEFT_RUNNING, PROMOTION_SCORE, START_RETRIES, base_name
+from cib.values.attribute_names import (
+    FAIL_COUNT,
+    LAST_FAILURE,
+    LEFT_RUNNING,
+    NOT_READY,
+    PROMOTION_SCORE,
+    START_RETRIES,
+    base_name,
+)
 
 _SKIPPED_SECTIONS = frozenset({"acls", "nodes", "status"})
 """Sections that contain no ids that could be referenced as resources."""
@@ -148,9 +156,9 @@ def _node_records(document: Document, resources: set[str]) -> list[Element]:
 
 
 def _resources_in(pair: Element) -> list[str]:
-    """Return the resources that a failure, promotion or `left-running` attribute names."""
+    """Return the resources that a failure, promotion, `left-running` or `not-ready` attribute names."""
     attribute = pair.get("name", "")
-    if attribute == LEFT_RUNNING:
+    if attribute in (LEFT_RUNNING, NOT_READY):
         return [base_name(entry.partition("=")[0]) for entry in pair.get("value", "").replace(",", " ").split()]
     for prefix in (FAIL_COUNT, LAST_FAILURE, START_RETRIES, PROMOTION_SCORE):
         if attribute.startswith(prefix):

@@ -213,7 +213,8 @@ CLUSTER_OPTIONS = (
         "duration",
         "60s",
         "Sets how often the DC runs the health check in the background",
-        "The check runs only while the console, the REST API, an unprivileged user or an alert uses its result. "
+        "The interval applies while the console, the REST API, an unprivileged user or an alert uses the result. "
+        "Otherwise the check runs about every 5 minutes, so that a failover can prefer a ready node. "
         "The shortest effective interval is 10s. 0 disables it.",
     ),
     Setting(

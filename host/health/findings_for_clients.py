@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
 
 from crmd.health_report import HealthRun, Problem
 from host.health.checks_on_nodes import run_live_checks
+from host.health.not_ready_attribute import publish_readiness
 from host.health.runner import assess, read_state
+from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.status.background_health_results import encode_failover
 from manage.status.health_check_results import RESULTS
@@ -23,13 +26,15 @@ QUOTING_FILES = frozenset({
 
 
 def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
-    """Run the background health checks that query the nodes.
+    """Run the background health checks that query the nodes, and publish the nodes' readiness to the scheduler.
 
     If `with_problems` is set, run all the other health checks too. Raises Failure.
     """
     data, status = read_state(backend)
     started = int(time.time())
     results = run_live_checks(backend, status, data, is_for_root=False)
+    with suppress(Failure):  # The findings are still valid, and the next run repeats the write.
+        publish_readiness(backend, status, results.failover)
     live = [published(each, started) for each in results.findings]
     found = assess(backend, status, data, live) if with_problems else []
     problems = tuple(problem_of(each) for each in found if each.is_notable)

@@ -14,7 +14,7 @@ FAILOVER_STATES: tuple[FailoverState, ...] = ("ready", "not-checked", "blocked",
 Effect = Literal["blocks", "warns", "not-checked"]
 DIFFERENCE = "difference"
 """The kind of reason for a file or package that differs from the active node's. The service may work despite it."""
-_FOUND_ON_NODES = frozenset(
+FOUND_ON_NODES = frozenset(
     {"agent", "program", "unit", "device", "interface", "file", "configuration", "certificate", "permission", "user"}
     | {"port", "secret", DIFFERENCE}
 )
@@ -63,7 +63,7 @@ def start_risks(
     `starts` are pairs of a primitive and a node. The obstacles that the scheduler itself knows are omitted. With
     `only_certain`, so are the differences between the nodes, which are normal during an update.
     """
-    kinds = _FOUND_ON_NODES - {DIFFERENCE} if only_certain else _FOUND_ON_NODES
+    kinds = FOUND_ON_NODES - {DIFFERENCE} if only_certain else FOUND_ON_NODES
     planned = set(starts)
     for service in services:
         by_node: dict[str, list[FailoverReason]] = {}

@@ -331,13 +331,14 @@ def test_denied_resource_is_hidden_everywhere() -> None:
 
 
 @pytest.mark.parametrize(("value", "is_shown"), [("web,dark", False), ("copy:0=promoted/9", False), ("web,db", True)])
-def test_left_running_is_hidden_if_it_names_a_denied_resource(value: str, is_shown: bool) -> None:
-    mark = f'<nvpair id="left" name="left-running" value="{value}"/>'
+@pytest.mark.parametrize("name", ["left-running", "not-ready"])
+def test_a_list_of_resources_is_hidden_if_it_names_a_denied_one(name: str, value: str, is_shown: bool) -> None:
+    mark = f'<nvpair id="left" name="{name}" value="{value}"/>'
     cib = Document.from_bytes(DENIED.replace('<nvpair id="n-r"', f'{mark}<nvpair id="n-r"').encode())
     access = access_for(cib, Subject("ann"))
     assert access is not None
     assert mark.encode() in cib.to_bytes()
-    assert (b"left-running" in access.readable(cib).to_bytes()) == is_shown
+    assert (name.encode() in access.readable(cib).to_bytes()) == is_shown
 
 
 def test_denying_status_does_not_hide_configuration() -> None:

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 
 import msgspec
+import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
 from crmd.alerts.events import AlertEvent
 from crmd.alerts.health_changes import EVENTS_MAX, HealthChanges
-from crmd.daemon.health_monitor import BUSY_MAX_S, DEMAND_S, PAUSE_MIN_S, HealthMonitor
+from crmd.daemon.health_monitor import BUSY_MAX_S, DEMAND_S, PAUSE_MIN_S, UNATTENDED_S, HealthMonitor
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthRun
 from crmd.incidents.last_drill_result import LAST_DRILL
 from crmd.messages import ClusterState
@@ -18,6 +19,7 @@ from host.health.findings_for_clients import problem_of, published
 from manage.status.background_health_results import decode_report, findings_in, not_run
 from manage.status.health_finding import RISK, WELL, WRONG, Finding
 from tests.unit.crmsh.samples import EMPTY
+from tests.unit.pengine.test_successive import document as cib_of
 
 PASSED = Finding.of(WELL, "machines.ok", "passed")
 DISK = published(Finding.of(WRONG, "machines.disk", "n1 has a full disk", node="n1"), 5)
@@ -32,9 +34,14 @@ class Dc:
         self.events: list[AlertEvent] = []
         self.state = ClusterState(0, "n1", "n1", "S_IDLE", 1, ("n1",), True, "votes", True, (0, 1, 0), idle=True)
         self.output = msgspec.json.encode(HealthRun(msgspec.json.encode([PASSED])))
-        cib = document or Document.from_bytes(EMPTY.encode())
+        self.cib = document or Document.from_bytes(EMPTY.encode())
         self.monitor = HealthMonitor(
-            lambda: (self.state, cib), lambda: self.has_alert, self.events.extend, print, lambda: self.now, self._check
+            lambda: (self.state, self.cib),
+            lambda: self.has_alert,
+            self.events.extend,
+            print,
+            lambda: self.now,
+            self._check,
         )
 
     async def _check(self, with_problems: bool) -> tuple[bytes, str]:
@@ -51,13 +58,53 @@ class Dc:
         return [each.code for each in findings_in(decode_report(self.monitor.answer(READ_HEALTH).out))]
 
 
-def test_the_check_runs_only_while_its_result_is_used() -> None:
+def test_without_a_server_the_check_runs_only_while_its_result_is_used() -> None:
     dc = Dc()
     assert dc.at(0) == []
     assert dc.read() == ["live.not-run"]
     assert dc.at(1, 30, 61) == [1, 61]
     assert dc.read() == ["machines.ok"]
     assert dc.at(DEMAND_S + 100) == [1, 61]
+
+
+SERVER = "node n1\nprimitive mail systemd:postfix\n"
+
+
+@pytest.mark.parametrize(
+    ("configuration", "runs"),
+    [
+        (SERVER, [0, UNATTENDED_S]),
+        (f"{SERVER}group g mail", [0, UNATTENDED_S]),
+        ("primitive web ocf:heartbeat:nginx", [0, UNATTENDED_S]),
+        (f"{SERVER}option health-check-interval=1h", [0]),
+        (f"{SERVER}option health-check-interval=0", []),
+        (f"{SERVER}group g mail\nclone c g", []),
+        ("primitive d ocf:heartbeat:Dummy\nprimitive ip ocf:heartbeat:IPaddr2\nprimitive f stonith:fence_sbd", []),
+    ],
+)
+def test_the_check_runs_unattended_for_a_server_that_fails_over(configuration: str, runs: list[float]) -> None:
+    assert Dc(cib_of(configuration, 1)).at(0, 100, UNATTENDED_S) == runs
+
+
+def test_only_a_join_or_a_client_repeats_an_unattended_check_early() -> None:
+    dc = Dc(cib_of(SERVER, 1))
+    dc.at(0)
+    dc.state = replace(dc.state, cib_version=(0, 2, 0))
+    dc.monitor.expire()
+    assert dc.at(20) == [0]
+    dc.monitor.answer(EXPIRE_HEALTH)
+    assert dc.at(40, 60) == [0, 40]
+    dc.cib = cib_of(f"{SERVER}node n2", 2)
+    assert dc.at(80, 100) == [0, 40, 80]
+    dc.cib = cib_of(f"{SERVER}state remote1 in_ccm=5", 2)
+    assert dc.at(120, 140) == [0, 40, 80, 120]
+
+
+def test_a_client_does_not_get_an_unattended_result() -> None:
+    dc = Dc(cib_of(SERVER, 1))
+    dc.at(0)
+    assert dc.read() == ["live.not-run"]
+    assert (dc.at(1), dc.read()) == ([0, 1], ["machines.ok"])
 
 
 def test_an_outdated_result_is_reported_as_not_run() -> None:
