@@ -37,26 +37,32 @@ PARALLEL_NODES_MAX = 16
 STDIN_BYTES_MAX = 4 << 20
 """Larger input is sent over ssh, because it would delay the cluster's own messages."""
 _NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
-# The script reaches the new file by its descriptor, and checks who owns a link, because the directory may belong to
-# a service's user. That user must not be able to redirect a write by root.
-_WRITE = """\
+CHECK_LINKS = """\
 fail() { echo "$1" >&2; exit 1; }
-file=$(readlink -m -- "$1"); link=$1; new=${file%/*}/.pacekeeper-$5-$$
-[ -f "$file" ] || { [ ! -e "$file" ] && [ ! -L "$file" ]; } || fail "$1 is not a regular file"
-while [ -L "$link" ]; do
-  case $(stat -c %u -- "$link") in 0 | "$(id -u)" | "$(stat -c %u "$file" 2>&1)") ;;
-    *) fail "the symbolic link $link was not followed, because its owner does not own $file" ;; esac
-  cd -P -- "$(dirname -- "$link")"; link=$(readlink -- "${link##*/}")
-done
-umask 022; mkdir -p "${file%/*}/"; umask 077
+check_links() {
+  link=$1
+  while [ -L "$link" ]; do
+    [ ! -L "$2" ] || fail "$1 is a loop of symbolic links"
+    case $(stat -c %u -- "$link") in 0 | "$(id -u)" | "$(stat -c %u "$2" 2>&1)") ;;
+      *) fail "the symbolic link $link was not followed, because its owner does not own $2" ;; esac
+    cd -P -- "$(dirname -- "$link")"; link=$(readlink -- "${link##*/}")
+  done
+}"""
+"""Defines `check_links PATH TARGET`, which fails if a service's user could have redirected a write by root."""
+# The script reaches the new file by its descriptor, because the directory may belong to a service's user.
+_WRITE = f"""\
+{CHECK_LINKS}
+file=$(readlink -m -- "$1"); new=${{file%/*}}/.pacekeeper-$4-$$
+[ -f "$file" ] || {{ [ ! -e "$file" ] && [ ! -L "$file" ]; }} || fail "$1 is not a regular file"
+check_links "$1" "$file"
+umask 022; mkdir -p "${{file%/*}}/"; umask 077
 set -C; exec 3>"$new"; trap 'rm -f "$new"' EXIT; open=/proc/self/fd/3
 [ -f $open ]
 [ ! -e "$file" ] || cp --attributes-only --preserve=all "$file" $open
-[ -z "$3" ] || [ "$(id -u)" != 0 ] || chown -- "$3" $open
 [ -z "$2" ] || chmod "$2" $open
 cat >&3; touch $open
-[ "$(stat -Lc %s $open)" = "$4" ] || fail "the transfer of $1 was interrupted"
-sync $open; mv -fT "$new" "$file"; sync "${file%/*}/"
+[ "$(stat -Lc %s $open)" = "$3" ] || fail "the transfer of $1 was interrupted"
+sync $open; mv -fT "$new" "$file"; sync "${{file%/*}}/"
 """
 
 
@@ -210,20 +216,14 @@ def _run_with_fallback(
 
 
 def put_file(
-    nodes: Sequence[str],
-    path: str,
-    content: bytes,
-    mode: int | None = None,
-    timeout_s: float = STEP_S,
-    *,
-    owner: str = "",
+    nodes: Sequence[str], path: str, content: bytes, mode: int | None = None, timeout_s: float = STEP_S
 ) -> list[NodeResult]:
     """Replace a file on nodes atomically and durably, following symbolic links and creating missing directories.
 
-    The file keeps its owner, mode and extended attributes, unless `mode` or `owner` (USER:GROUP) is given. A new file
-    is private by default.
+    The file keeps its owner, mode and extended attributes, unless `mode` is given. A new file is private by default.
+    This is for content that the cluster generates. To copy an existing file, use `copy_to_nodes`.
     """
-    arguments = (path, "" if mode is None else f"{mode:o}", owner, str(len(content)), os.urandom(6).hex())
+    arguments = (path, "" if mode is None else f"{mode:o}", str(len(content)), os.urandom(6).hex())
     return run_on(nodes, script("write-file", _WRITE, *arguments), timeout_s, content)
 
 

@@ -20,7 +20,11 @@ def other_machines(
     ssh = (
         f'#!/bin/sh\nshift 5\nnode=$1 && shift\n[ "$node" != "{refusing}" ] || '
         '{ echo "Permission denied" >&2; exit 255; }\n'
-        f'export NODE=$node\neval "set -- $(printf %s "$*" | sed "s|{files}|{root}/$node/{files.name}|g")"\nexec "$@"\n'
+        f'export NODE=$node\neval "set -- $(printf %s "$*" | sed "s|{files}|{root}/$node/{files.name}|g")"\n'
+        # The copier sends its paths as input, and follows a link to the node's directory.
+        f'[ "$4" != inspect-files ] || {{ link={directory}/$node.link; ln -sfT {root}/$node/{files.name} $link\n'
+        f'  sed -z "s|^{files}|$link|" | "$@"; exit; }}\n'
+        'exec "$@"\n'
     )
     for name, text in {"ssh": ssh, "pacekeeper": "#!/bin/sh\n", **(programs or {})}.items():
         (directory / name).write_text(text)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import struct
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -85,7 +87,7 @@ def test_copy_sets_owners_and_follows_links(service_file, tmp_path, whole_direct
 def test_a_node_without_the_owner_gets_the_copy_and_a_warning(service_file, tmp_path, whole_directory):
     source, target = service_file
     source.chmod(0o4750)
-    (tmp_path / "bin/getent").write_text('#!/bin/sh\n[ "$2" = root ]\n')
+    (tmp_path / "bin/getent").write_text('#!/bin/sh\n[ "$3" = root ]\n')
     (tmp_path / "bin/getent").chmod(0o755)
     (result,) = copy_path(["beta"], source.parent if whole_directory else source, 60)
     assert (result.code, target.read_text(), target.stat().st_mode & 0o7777) == (0, "new", 0o750)
@@ -102,3 +104,96 @@ def test_writer_keeps_permissions_and_rejects_unsuitable_targets(service_file):
     assert "was not followed" in put_file(["localhost"], str(link), b"")[0].err
     assert "not a regular file" in put_file(["localhost"], str(file.parent), b"")[0].err
     assert (file.read_bytes(), permissions_of(file), set(file.parent.iterdir())) == (b"\xff\r\n", before, {file, link})
+
+
+ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
+
+
+def acl(uid: int) -> bytes:
+    """Return the kernel's form of an ACL that lets only the owner and one other user read."""
+    entries = ((0x01, 6, -1), (0x02, 4, uid), (0x04, 0, -1), (0x10, 4, -1), (0x20, 0, -1))
+    return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *each) for each in entries)
+
+
+def attributes(path: Path) -> tuple[str, dict[str, bytes]]:
+    return permissions_of(path), {name: os.getxattr(path, name) for name in os.listxattr(path)}
+
+
+@pytest.mark.parametrize("whole_directory", [False, True])
+def test_copy_keeps_acls_attributes_and_times(service_file, whole_directory):
+    source, target = service_file
+    for path, name in ((source, ACCESS), (source.parent, ACCESS), (source.parent, DEFAULT)):
+        os.setxattr(path, name, acl(2))
+    os.setxattr(source, "user.origin", b"\xff\0\n")
+    os.setxattr(source, "security.capability", struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0))
+    os.utime(source, ns=(0, 1_700_000_000_123_456_789))
+    copied = source.parent if whole_directory else source
+    assert copy_path(["beta"], copied, 60)[0].err == ""
+    assert (attributes(target), attributes(target.parent)) == (attributes(source), attributes(source.parent))
+    assert target.stat().st_mtime_ns == source.stat().st_mtime_ns
+
+    # Neither the old file's ACL nor the default ACL of its directory may survive.
+    for name in os.listxattr(source):
+        os.removexattr(source, name)
+    assert copy_path(["beta"], copied, 60)[0].err == ""
+    assert attributes(target) == attributes(source)
+    assert [each.name for each in target.parent.iterdir()] == [target.name]
+
+
+def test_directory_loses_the_acls_that_the_source_lacks(service_file):
+    source, target = service_file
+    (source.parent / "new").mkdir()
+    target.parent.mkdir(parents=True)
+    target.parent.chmod(0o2777)
+    for name in (ACCESS, DEFAULT):
+        os.setxattr(target.parent, name, acl(2))
+    assert copy_path(["beta"], source.parent, 60)[0].err == ""
+    for name in (".", "new", source.name):
+        assert attributes(target.parent / name) == attributes(source.parent / name)
+        assert (target.parent / name).stat().st_mode == (source.parent / name).stat().st_mode
+
+
+def test_a_missing_account_in_an_acl_does_not_give_the_group_access(service_file, tmp_path):
+    source, target = service_file
+    os.setxattr(source, ACCESS, acl(2))
+    (tmp_path / "bin/getent").write_text('#!/bin/sh\n[ "$3" != bin ]\n')
+    (tmp_path / "bin/getent").chmod(0o755)
+    assert "there is no user bin," in copy_path(["beta"], source, 60)[0].err
+    assert os.getxattr(target, ACCESS) == acl(2)[:12] + acl(2)[20:]
+
+
+@pytest.mark.parametrize("holder", ["file", "directory"])
+def test_nothing_is_replaced_on_a_filesystem_without_acls(service_file, holder):
+    source, target = service_file
+    target.parent.mkdir(parents=True)
+    if subprocess.run(["mount", "-t", "ramfs", "none", target.parent], check=False).returncode:
+        pytest.skip("needs to mount a filesystem")
+    try:
+        assert copy_path(["beta"], source.parent, 60)[0].err == ""
+        before = attributes(target), attributes(target.parent)
+        source.write_text("secret")
+        os.setxattr(source if holder == "file" else source.parent, ACCESS, acl(2))
+        (result,) = copy_path(["beta"], source.parent, 60)
+        assert (result.code, "cannot store the files or their attributes" in result.err) == (1, True)
+        assert (attributes(target), attributes(target.parent)) == before
+        assert [each.read_text() for each in target.parent.iterdir()] == ["new"]
+    finally:
+        subprocess.run(["umount", target.parent], check=True)
+
+
+def test_files_are_replaced_atomically_and_only_through_trusted_links(service_file, tmp_path):
+    source, target = service_file
+    odd = source.with_name(os.fsdecode(b"-a '$(b)' *\n\xff"))
+    odd.write_bytes(os.urandom(5 << 20))
+    target.parent.mkdir(parents=True)
+    target.write_text("old")
+    with target.open() as reader:
+        assert copy_path(["beta"], source.parent, 60)[0].err == ""
+        assert (reader.read(), target.read_text()) == ("old", "new")
+    assert target.with_name(odd.name).read_bytes() == odd.read_bytes()
+    target.unlink()
+    (tmp_path / "of-root").write_text("kept")
+    target.symlink_to(tmp_path / "of-root")
+    os.lchown(target, 2, 2)
+    assert "was not followed" in copy_path(["beta"], source.parent, 60)[0].err
+    assert (tmp_path / "of-root").read_text() == "kept"
