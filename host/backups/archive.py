@@ -8,6 +8,9 @@
 | `state/` | files from the state directory |
 | `machine/` | other files, relative to the root directory |
 
+A second tar file follows, with the resources' files and their attributes. `tar --ignore-zeros` shows it. Release 1.2
+stops reading before it, and therefore still accepts the backup.
+
 The archive is read in memory and never extracted, so its paths and links cannot affect the file system.
 """
 
@@ -31,6 +34,7 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
+from manage.actions.packed_files import PackedFile, from_tar, to_tar
 
 FORMAT = 1
 """The format version. It changes only for incompatible changes, not for new fields that have defaults."""
@@ -70,12 +74,31 @@ class BackupOrigin(Struct, frozen=True):
     has_sbd: bool = False
 
 
+class SavedTree(Struct, frozen=True):
+    """A file or directory of a resource that a backup contains completely, except for the `excluded` patterns."""
+
+    path: str
+    excluded: tuple[str, ...] = ()
+
+
+class SavedServices(Struct, frozen=True):
+    """The files of the resources."""
+
+    trees: tuple[SavedTree, ...] = ()
+    packages: tuple[str, ...] = ()
+    addresses: tuple[str, ...] = ()
+    """The permanent addresses of the node that made the backup."""
+    files: dict[str, PackedFile] = {}
+    """By absolute path. A directory outside `trees` is restored only if it is missing."""
+
+
 class Backup(Struct, frozen=True):
-    """A backup of a cluster. It excludes the software and data of the managed services."""
+    """A backup of a cluster. It excludes the packages and data of the managed services."""
 
     origin: BackupOrigin
     cib: bytes
     files: tuple[SavedFile, ...]
+    services: SavedServices = SavedServices()
 
 
 class _Entry(Struct, frozen=True):
@@ -91,6 +114,15 @@ class _InlineEntry(_Entry, frozen=True):
     content: bytes
 
 
+class _Services(Struct, frozen=True):
+    trees: tuple[SavedTree, ...]
+    packages: tuple[str, ...]
+    addresses: tuple[str, ...]
+    size: Annotated[int, Meta(gt=0)]
+    """The length of the second tar file."""
+    sha256: str
+
+
 class _Format(Struct, frozen=True):
     pacekeeper_backup: int
 
@@ -101,6 +133,7 @@ class _Contents(_Format, frozen=True):
     files: tuple[_Entry, ...]
     booth: tuple[_InlineEntry, ...] = ()
     """Booth's files. The format stores them here instead of as members of the archive."""
+    services: _Services | None = None
 
 
 def is_booth_file(place: Place, name: str) -> bool:
@@ -118,8 +151,10 @@ def to_bytes(backup: Backup) -> bytes:
         for f in backup.files
         if is_booth_file(f.place, f.name)
     )
+    saved, second = backup.services, to_tar(backup.services.files)
+    services = _Services(saved.trees, saved.packages, saved.addresses, len(second), _digest(second))
     contents = msgspec.json.format(
-        msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries, booth))
+        msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries, booth, services))
     )
     members = {_CONTENTS: contents, _CIB: backup.cib} | {f"{f.place}/{f.name}": f.content for f in files}
     plain = io.BytesIO()
@@ -128,6 +163,7 @@ def to_bytes(backup: Backup) -> bytes:
             member = tarfile.TarInfo(name)
             member.size, member.mode, member.mtime = len(content), 0o600, backup.origin.made_at
             tar.addfile(member, io.BytesIO(content))
+    plain.write(second)
     if plain.tell() > BYTES_MAX or len(members) > FILES_MAX:
         largest = max(members, key=lambda name: len(members[name]))
         text = (
@@ -139,7 +175,7 @@ def to_bytes(backup: Backup) -> bytes:
 
 def from_bytes(data: bytes, source: str) -> Backup:
     """Decode a backup and verify its digests. Raises Failure if it is invalid or damaged."""
-    members = _members(data, source)
+    plain, members = _members(data, source)
     if _CONTENTS not in members:
         raise _refused(source, f"is not a cluster backup ({_CONTENTS} is missing)")
     try:
@@ -168,10 +204,27 @@ def from_bytes(data: bytes, source: str) -> Backup:
         files.append(SavedFile(entry.place, entry.name, content, entry.mode, entry.user, entry.group))
     if members:
         raise _refused(source, f"is damaged: it contains the unlisted file {next(iter(members))!r}")
-    return Backup(contents.origin, cib, tuple(files))
+    return Backup(contents.origin, cib, tuple(files), _services(contents.services, plain, source))
 
 
-def _members(data: bytes, source: str) -> dict[str, bytes]:
+def _services(listed: _Services | None, plain: bytes, source: str) -> SavedServices:
+    if listed is None:
+        return SavedServices()
+    second = plain[-listed.size :]
+    if _digest(second) != listed.sha256:
+        raise _refused(source, "is damaged: the checksum of the resources' files does not match")
+    try:
+        files = from_tar(second)
+    except (ValueError, tarfile.TarError) as error:
+        raise _refused(source, f"is damaged ({error})") from None
+    for path in (*files, *(each.path for each in listed.trees)):
+        if not path.startswith("/") or "\0" in path or {"", ".", ".."} & set(path.split("/")[1:]):
+            raise _refused(source, f"is not a cluster backup ({path!r} is not a normalized path)")
+    return SavedServices(listed.trees, listed.packages, listed.addresses, files)
+
+
+def _members(data: bytes, source: str) -> tuple[bytes, dict[str, bytes]]:
+    """Return the uncompressed backup, and the members of its first tar file."""
     found: dict[str, bytes] = {}
     try:
         plain = gzip.GzipFile(fileobj=io.BytesIO(data)).read(BYTES_MAX + 1)
@@ -197,7 +250,7 @@ def _members(data: bytes, source: str) -> dict[str, bytes]:
                 found[str(path)] = plain[member.offset_data : member.offset_data + member.size]
     except (OSError, EOFError, ValueError, zlib.error, tarfile.TarError) as error:
         raise _refused(source, f"is not a cluster backup, or is damaged ({error})") from None
-    return found
+    return plain, found
 
 
 def _refused(source: str, text: str) -> Failure:

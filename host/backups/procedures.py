@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping
+from contextlib import ExitStack
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from cib.configuration import cluster_options
 from cib.document import Document
 from host.access import web_console
 from host.access.web_console import RunningConsole
-from host.backups import creation, restoring, running_node_detection
-from host.backups.archive import BackupOrigin
+from host.backups import corosync_files, creation, restoring, running_node_detection, service_configuration
+from host.backups.archive import BYTES_MAX, BackupOrigin
 from host.backups.restore_plan import RestorePlan, plan_restore
 from host.joining import corosync_join
 from host.joining.bootstrap import RUNS_S_MAX, wait_until_it_runs
@@ -26,6 +29,9 @@ from ipc.tool_error import Failure
 from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 from manage.cib_backend import BackendError
 
+_RESERVED_BYTES = 48 << 20
+"""The part of a backup that is kept free for the cluster's headers and lists, and for parent directories."""
+
 
 def back_up(context: ProcedureContext, path: Path, *, is_trial: bool) -> list[str]:
     """Write everything needed to rebuild the cluster to one archive. Return the paths of the files in it."""
@@ -37,13 +43,17 @@ def back_up(context: ProcedureContext, path: Path, *, is_trial: bool) -> list[st
     )
     tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
     paths = [str(tops[file.place] / file.name) for file in taken.files]
+    # Only the resources' part of a backup stores ACLs.
+    with_acl = [f"/{file.name}" for file in taken.files if file.place == "machine"]
+    with_acl = [each for each in with_acl if creation.has_acl(Path(each)) and each != str(corosync_files.CONF)]
+    free = BYTES_MAX - _RESERVED_BYTES - len(taken.cib) - sum(len(file.content) for file in taken.files)
+    services = service_configuration.collect(document, with_acl, free, directories, context.warning)
+    paths = list(dict.fromkeys([*paths, *(name for name, file in services.files.items() if not file.header.isdir())]))
     if is_trial:
         return paths
-    creation.write(taken, path, replaces_any=context.force)
-    context.info(f"{path} contains the configuration and {len(taken.files)} files, including keys and passwords")
-    context.info(
-        "store the backup on another machine, readable only by root; it does not contain application settings or data"
-    )
+    creation.write(replace(taken, services=services), path, replaces_any=context.force)
+    context.info(f"{path} contains the configuration and {len(paths)} files, including keys and passwords")
+    context.info("store the backup on another machine, readable only by root; it does not contain application data")
     return paths
 
 
@@ -79,6 +89,8 @@ def restore(context: ProcedureContext, path: Path, moved: dict[str, str], *, is_
             *others,
             *node.findings,
             *restoring.missing_packages(saved.origin),
+            *restoring.missing_accounts(saved),
+            *service_configuration.missing_packages(saved.services),
         ],
         nothing,
     )
@@ -94,9 +106,16 @@ def restore(context: ProcedureContext, path: Path, moved: dict[str, str], *, is_
         raise ProcedureError(
             "this machine already has cluster files: confirm at the prompt or use -y to move them aside"
         )
+
+    def put_services(undo: ExitStack) -> None:
+        for text in service_configuration.restore(saved, here, node.nodes, undo, context.info):
+            context.warning(text)
+
     context.info("starting this node")
     with clean_exit_on_signal():
-        restoring.restore(node.files, saved.origin, directories, context.info, engine=node.config.engine)
+        restoring.restore(
+            node.files, saved.origin, directories, context.info, engine=node.config.engine, put_services=put_services
+        )
     finish(context, entrance)
     console = _start_console(context, saved.origin)
     _report_next_steps(context, [name for name in node.nodes if name != here.name], heard, saved.origin)

@@ -1,6 +1,6 @@
-"""Lists the files outside the cluster's own directories that a configuration depends on, without I/O.
+"""Lists the agents, scripts and settings that the cluster itself needs outside its own directories, without I/O.
 
-A backup reads these paths, and a restore refuses to write to any others.
+The files of the resources are listed by `crm resource files` instead.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from cib.configuration import ConfiguredResource, resources
 from cib.document import Document
 from host.install.system_files import CONSOLE_OPTIONS
 from host.install.unit_stop_hooks import ON_COROSYNC
-from ipc.system.linux_distribution import SETTINGS_DIRECTORIES, this_family
+from ipc.system.linux_distribution import SETTINGS_DIRECTORIES
 from lrmd.agent_environment import DEFAULT_OCF_ROOT
 
 SETTINGS = (
@@ -35,7 +35,7 @@ _NOT_LASTING = ("run", "var", "tmp", "dev", "proc", "sys")
 
 
 def programs(document: Document) -> list[PurePosixPath]:
-    """Return the paths at which a backup should look for the agents, systemd units, alert scripts and fencing
+    """Return the paths at which a backup should look for the agents, alert scripts and fencing
     credentials that the CIB uses.
 
     Some of the paths may not exist.
@@ -53,12 +53,8 @@ def programs(document: Document) -> list[PurePosixPath]:
 
 
 def files_with_references(document: Document) -> list[PurePosixPath]:
-    """Return the files that a backup must scan for the paths of further scripts and certificates.
-
-    These are the IPVS configuration files and the alert scripts that wrap keepalived notify scripts.
-    """
-    found = [PurePosixPath(path) for path in _values(document, "ipvs", "config")]
-    return _plain([*found, *(path for path in _alerts(document) if path.parent == _KEEPALIVED)])
+    """Return the alert scripts that wrap keepalived notify scripts, which a backup must scan for further paths."""
+    return _plain([path for path in _alerts(document) if path.parent == _KEEPALIVED])
 
 
 def referenced_paths(texts: Iterable[str]) -> list[PurePosixPath]:
@@ -83,15 +79,13 @@ def _values(document: Document, agent: str, parameter: str) -> list[str]:
 
 
 def directories(document: Document) -> list[PurePosixPath]:
-    """Return the directories that hold supporting files: OCF providers, systemd drop-ins and booth's files."""
+    """Return the directories that hold supporting files: OCF providers, the cluster's drop-ins and booth's files."""
     found = [*_DROP_INS]
     for resource in resources(document):
         if resource.standard == "ocf":
             found.append(PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}"))
             if resource.type == "booth-site":
                 found.append(BOOTH)
-        elif resource.standard != "stonith":
-            found += [_UNITS / f"{unit}.d" for unit in _units(resource.type)]
     return _plain(found)
 
 
@@ -101,24 +95,6 @@ def _resource_files(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
     elif resource.standard == "stonith":
         yield PurePosixPath(f"/usr/sbin/{resource.type}")
         yield from (PurePosixPath(resource.parameters.get(name, "")) for name in _FILES_OF_DEVICES)
-    else:
-        if resource.standard != "systemd":
-            yield from (PurePosixPath(f"{each}/{resource.type}") for each in this_family().init_scripts)
-        for unit in _units(resource.type):
-            yield from (PurePosixPath(f"{each}/{unit}") for each in (_UNITS, *this_family().packaged_units))
-
-
-def _units(name: str) -> list[str]:
-    """Return the file names of a systemd unit, of its template, and of the service that it activates by default.
-
-    Source: systemd.unit(5).
-    """
-    stem, _, kind = name.rpartition(".")
-    if kind not in ("service", "socket", "mount", "timer", "path", "target"):
-        stem, kind = name, "service"
-    template, is_instance, _ = stem.partition("@")
-    kinds = (kind, "service") if kind in ("socket", "timer", "path") else (kind,)
-    return [f"{each}.{suffix}" for suffix in kinds for each in (stem, *[f"{template}@"] * bool(is_instance))]
 
 
 def _plain(paths: list[PurePosixPath]) -> list[PurePosixPath]:

@@ -7,7 +7,7 @@ know whether the old machines are powered off or whether the services' data has 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,7 +25,7 @@ from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
 from heartbeat.config.links import Link, Mcast, Ucast
 from heartbeat.ip_addresses import canonical_address, is_ipv6, is_link_local, parsed
-from host.backups import corosync_files, required_files
+from host.backups import corosync_files
 from host.backups.archive import Backup, BackupOrigin, SavedFile
 from host.backups.corosync_files import Ring
 from host.corosync.node_list import is_address
@@ -66,7 +66,7 @@ def plan_restore(backup: Backup, here: Machine, moved: Mapping[str, str], source
         if saved.engine == "corosync"
         else None
     )
-    _reject_unexpected_files(backup, document, corosync, source)
+    _reject_unexpected_files(backup, source)
     nodes = voters(document) or saved.nodes
     if here.name not in nodes:
         text = f"the host name {here.name} does not match any node in {source} ({', '.join(nodes)})"
@@ -113,20 +113,10 @@ def _in_maintenance(document: Document) -> bytes:
     return document.to_disk_bytes()
 
 
-def _reject_unexpected_files(backup: Backup, document: Document, corosync: Ring | None, source: str) -> None:
-    files, directories = (
-        {*required_files.programs(document), *required_files.SETTINGS},
-        required_files.directories(document),
-    )
-    callers = {str(path.relative_to("/")) for path in required_files.files_with_references(document)}
-    saved = (file for file in backup.files if file.place == "machine" and file.name in callers)
-    files.update(required_files.referenced_paths(file.content.decode(errors="replace") for file in saved))
-    if corosync is not None:
-        files, directories = {*files, *corosync.files}, [*directories, *corosync_files.DIRECTORIES]
+def _reject_unexpected_files(backup: Backup, source: str) -> None:
+    """Reject state other than secrets. It belongs to one run of one node."""
     for file in backup.files:
-        path = PurePosixPath("/", file.name)
-        is_needed = path in files or any(directory in path.parents for directory in directories)
-        if not {"config": True, "state": file.name.startswith("secrets/"), "machine": is_needed}[file.place]:
+        if file.place == "state" and not file.name.startswith("secrets/"):
             text = f"{source} contains {file.place}/{file.name}, which the saved configuration does not need"
             raise Failure(exit_codes.DATA_ERROR, f"{text}: expected a file created by 'crm cluster backup'")
 

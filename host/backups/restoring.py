@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import grp
 import os
+import pwd
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
@@ -11,7 +13,7 @@ from pathlib import Path
 from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.messages import Engine
 from heartbeat.systemd_unit import SYSTEMD
-from host.backups.archive import BackupOrigin, SavedFile, is_booth_file
+from host.backups.archive import Backup, BackupOrigin, SavedFile, is_booth_file
 from host.corosync import service_control
 from host.joining import node_service_control
 from host.joining.config_file_transfer import JoinFiles, belongs_to_one_cluster
@@ -20,6 +22,7 @@ from host.joining.new_node_client import roll_back_join
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.system.programs import systemctl
+from manage.actions.packed_files import Account
 from manage.common.atomic_files import write_atomically
 
 
@@ -33,6 +36,19 @@ def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[F
             yield Finding(f"the configuration needs {name}, which is missing", f"install the package {package}")
 
 
+def missing_accounts(backup: Backup) -> Iterator[Finding]:
+    """Report the accounts that own a saved file, or are in its ACL, and that this machine lacks."""
+    uses = {
+        each: file.name for file in backup.files for each in (Account("user", file.user), Account("group", file.group))
+    }
+    uses |= {each: path for path, file in backup.services.files.items() for each in file.accounts()}
+    for account, path in sorted(uses.items()):
+        try:
+            (pwd.getpwnam if account.kind == "user" else grp.getgrnam)(account.name)
+        except KeyError, ValueError:
+            yield Finding(f"the permissions of {path} refer to the missing {account}", "create the account")
+
+
 def restore(
     files: Sequence[SavedFile],
     origin: BackupOrigin,
@@ -40,8 +56,9 @@ def restore(
     tell: Callable[[str], None],
     root: Path = Path("/"),
     engine: Engine = "heartbeat",
+    put_services: Callable[[ExitStack], None] = lambda _: None,
 ) -> None:
-    """Install the files from a backup and start the node.
+    """Install the files from a backup and start the node. `put_services` installs the resources' files.
 
     On error, undo all changes and raise Failure or OSError. On success, the caller must commit the `JoinFiles`
     transaction to make the file changes permanent.
@@ -56,6 +73,7 @@ def restore(
                 of_cluster.append(File(file.place, file.name, file.content, file.mode))
             elif aside := _put(file, tops[file.place] / file.name, undo):
                 tell(f"replaced {tops[file.place] / file.name}; the previous file is saved as {aside}")
+        put_services(undo)
         _mask_booth_units(files, root, undo)
         undo.callback(roll_back_join, entrance)
         entrance.put(of_cluster)
@@ -106,7 +124,7 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
             undo.callback(directory.rmdir)
     write_atomically(path, file.content, file.mode)
     undo.callback(path.unlink)
-    with suppress(LookupError):  # If the account does not exist, root owns the file.
+    with suppress(LookupError):  # The administrator has accepted that root owns the file instead.
         shutil.chown(path, file.user, file.group)
     return aside
 

@@ -119,8 +119,7 @@ def backup_directory(label: str) -> str:
     return f"{NodeDirectories.from_environment().state}/replaced-files/{name}"
 
 
-def missing_accounts(node: str, accounts: Iterable[Account], timeout_s: float = STEP_S) -> list[Account]:
-    """Return the accounts that a node lacks. Raises Failure."""
+def _missing_accounts(node: str, accounts: Iterable[Account], timeout_s: float) -> list[Account]:
     asked = sorted(set(accounts))
     return [each for each, found in zip(asked, _ask(node, asked, timeout_s), strict=True) if not found]
 
@@ -145,7 +144,7 @@ def install(
     links = {*replaced_links, *removed, *(path for path, file in files.items() if file.header.issym())}
     places = _destinations(node, [*files, *(if_missing or ()), *removed], links, timeout_s)
     wanted = {path: file for path, file in (if_missing or {}).items() if places[path].kind == "-"} | dict(files)
-    missing = missing_accounts(node, (each for file in wanted.values() for each in file.accounts()), timeout_s)
+    missing = _missing_accounts(node, (each for file in wanted.values() for each in file.accounts()), timeout_s)
     if missing and requires_accounts:
         raise Failure(exit_codes.ERROR, f"there is no {' and no '.join(map(str, missing))}")
     if missing:
@@ -159,7 +158,7 @@ def install(
     steps = _Steps()
     if backup and changed:
         steps.add("save", backup, steps.list_of(each.lstrip("/") for each in sorted(changed)))
-    extra = [places[each].path for each in removed if places[each].kind != "-"]
+    extra = {places[each].path for each in removed if places[each].kind != "-"}
     steps.write({places[path]: file for path, file in wanted.items()}, extra)
     steps.run(node, timeout_s)
     return Installed(f"{backup}/replaced.tar" if backup and changed else "", missing)

@@ -21,8 +21,20 @@ install -D -m 600 /dev/stdin /var/lib/pacekeeper/secrets/own/lab <<<'/lab'
 OWN = """\
 primitive own ocf:site:Own params lab="lrm://"
 primitive page systemd:nginx meta target-role=Stopped
+primitive job systemd:job.timer
 alert pager "/usr/local/lib/alerts/pager"
 """
+SERVICE_FILES = r"""
+useradd -r shop; mkdir -p /etc/shop /opt/shop
+echo TOKEN=1 >/etc/shop/env; echo key >/etc/shop/tls.key; chmod 600 /etc/shop/*; setfacl -m u:shop:r /etc/shop/tls.key
+printf '#!/bin/sh\ncat /etc/shop/tls.key\n' >/opt/shop/run; chmod 755 /opt/shop/run; chown shop: /opt/shop/run
+printf '[Timer]\nOnCalendar=yearly\nUnit=nightly.service\n' >/etc/systemd/system/job.timer
+printf '[Service]\nType=oneshot\nUser=shop\nEnvironmentFile=/etc/shop/env\nExecStart=/opt/shop/run\n' \
+    >/etc/systemd/system/nightly.service
+echo "server { listen 8099; server_name $(hostname); }" >/etc/nginx/conf.d/shop.conf
+rm /etc/nginx/sites-enabled/default; systemctl daemon-reload
+"""
+SERVICE_STATE = "getfacl -p /etc/shop/env /etc/shop/tls.key /opt/shop/run; cat /etc/shop/*; ls /etc/nginx/*/"
 KEPT = (
     "cat /etc/ha.d/authkeys /etc/ha.d/remote/ca.pem; stat -c '%n %a' /etc/ha.d/authkeys /var/lib/pacekeeper/secrets/*/*"
 )
@@ -51,7 +63,8 @@ def move(site: Site, name: str, address: str) -> None:
 @pytest.mark.long(seconds=190, watches=WATCHED)
 def test_restored_cluster_starts_no_resources_until_maintenance_ends() -> None:
     with cluster() as site:
-        site.everywhere(OWN_FILES)
+        site.everywhere(OWN_FILES + SERVICE_FILES)
+        service_state = site.do(SERVICE_STATE, "node1")
         site.do("crm cluster remote enable; crm console enable", "node1")
         site.configure(OWN)
         give_service(site)
@@ -63,13 +76,22 @@ def test_restored_cluster_starts_no_resources_until_maintenance_ends() -> None:
         before = starts(site)
         (line,) = block("backup.md", "## Restoring a cluster").commands
         restore = f"pacekeeper {line}"  # Debian's crmsh is on these machines, and has the name until they are nodes
-        site.do(f"head -c 3000 {FILE} >/root/cut.tar.gz; mv /lib/systemd/system/nginx.service /root", "node1")
+        site.do(f"head -c 3000 {FILE} >/root/cut.tar.gz; cp /var/lib/dpkg/status /root", "node1")
         assert "is damaged" in site.ask(restore.replace(FILE, "/root/cut.tar.gz"), "node1")
-        assert "install the package nginx" in site.ask(restore, "node1")
-        site.do("mv /root/nginx.service /lib/systemd/system; test ! -e /etc/ha.d/ha.cf", "node1")
+        site.do("sed -i '/^Package: nginx/,/^$/d' /var/lib/dpkg/status", "node1")
+        refusal = site.ask(restore, "node1")
+        assert "install the package nginx" in refusal
+        assert "the missing user shop" in refusal
+        site.do("mv /root/status /var/lib/dpkg; test ! -e /etc/ha.d/ha.cf; test ! -e /etc/shop", "node1")
+        site.everywhere("useradd -r other; useradd -r shop")
 
         assert "run the same command on node2" in site.do(f"{restore} 2>&1", "node1")
-        assert "crm maintenance off" in site.do(f"{restore} 2>&1", "node2")
+        said = site.do(f"{restore} 2>&1", "node2")
+        assert "crm maintenance off" in said
+        assert "/etc/nginx/conf.d/shop.conf contains node1" in said
+        assert site.everywhere(SERVICE_STATE) == [service_state, service_state]
+        site.everywhere("systemctl start nightly.service")
+        site.do("tar -tf /var/lib/pacekeeper/replaced-files/restore-*/replaced.tar etc/nginx/sites-enabled/default")
         site.wait_online()
         site.settle()
         assert (starts(site), site.lab.fencings, site.where("vip")) == (before, [], [])

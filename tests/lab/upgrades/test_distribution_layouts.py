@@ -51,7 +51,7 @@ def assert_service_fails_over(site: Site, init_scripts: str) -> None:
     site.configure("primitive shop lsb:shop op monitor interval=10s timeout=60s\ncolocation c inf: shop service")
     lost = site.wait_running("shop")
     (other,) = set(site.names) - {lost}
-    assert f"{init_scripts}/shop" in site.do("crm cluster backup saved.tar.gz >&2; tar -tf saved.tar.gz")
+    assert f"{init_scripts[1:]}/shop" in site.do("crm cluster backup saved.tar.gz >&2; tar -itf saved.tar.gz")
 
     site.power_cut(lost)
     assert serves(site, but_on=lost, on=other) == site.wait_running("shop", but_on=lost, on=other) == other

@@ -21,7 +21,7 @@ from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, creation, procedures, required_files, restoring, running_node_detection
+from host.backups import archive, creation, procedures, restoring, running_node_detection
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
 from host.backups.restore_plan import plan_restore
 from host.corosync.node_list import new_conf, with_node
@@ -59,7 +59,7 @@ ON_THE_MACHINE = {
     "etc/ha.d/ha.cf": HA_CF, "etc/ha.d/authkeys": KEYS, "etc/ha.d/remote/users": b"alice",
     "etc/ha.d/resource.d/script": b"#!", "var/lib/pacekeeper/secrets/own/password": b"secret",
     "usr/lib/ocf/resource.d/site/Own": b"#!", "usr/lib/ocf/resource.d/site/shared.sh": b"f()",
-    "etc/systemd/system/app@.service": b"[Unit]", "etc/systemd/system/heartbeat.service.d/disks.conf": b"[Unit]",
+    "etc/systemd/system/heartbeat.service.d/disks.conf": b"[Unit]",
     "root/.ssh/id_rsa": b"key", "usr/local/lib/pager": b"#!", "etc/default/heartbeat": b"A=1",
 }  # fmt: skip
 NOT_OF_THE_CLUSTER = ("etc/ha.d/before-2026/authkeys", "var/lib/pacekeeper/pengine/pe-input-1.bz2", "root/.ssh/other")
@@ -199,7 +199,6 @@ def test_ha_cf_that_lists_only_the_peer_works_on_both_nodes() -> None:
         (replace(SMALL, cib=CIB.replace(b"<constraints/>", b"<nonsense/>")), HERE, "not a valid configuration"),
         (replace(SMALL, files=SMALL.files[:1]), HERE, "ha.cf or authkeys has errors"),
         (replace(SMALL, files=SMALL.files[1:]), HERE, "ha.cf or authkeys has errors"),
-        (replace(SMALL, files=(*SMALL.files, SavedFile("machine", "etc/motd", b"", 0o644))), HERE, "machine/etc/motd"),
         (
             replace(SMALL, files=(*SMALL.files, SavedFile("state", "heartbeat.state", b"", 0o600))),
             HERE,
@@ -237,6 +236,7 @@ def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> 
         (repacked({"backup.json": json.dumps({"pacekeeper_backup": 2}).encode()}), "Install the version that created"),
         (repacked({"config/authkeys": None}), "'config/authkeys' is missing"),
         (repacked({"cib.xml": CIB + b" "}), "checksum of 'cib.xml' does not match"),
+        (repacked({}), "checksum of the resources' files does not match"),
         (repacked({"config/more": b""}), "unlisted file 'config/more'"),
         (repacked({"config/../../more": b""}), "not a regular file with a path inside"),
         (repacked({"/more": b""}), "not a regular file with a path inside"),
@@ -438,7 +438,8 @@ def test_scripts_imported_from_keepalived_are_restored(old: Path) -> None:
         (old / name).write_text(data)
     saved = replace(creation.create_backup(copy.document, directories(old), old), origin=SMALL.origin)
     back = {file.name for file in plan_restore(saved, machine(), {}, "file").files if file.place == "machine"}
-    assert back - ON_THE_MACHINE.keys() == needed.keys() >= {"etc/sudoers.d/notify-web_1"}
+    of_resources = {name for name in needed if name.endswith((".conf", "/asks"))}
+    assert back - ON_THE_MACHINE.keys() == needed.keys() - of_resources >= {"etc/sudoers.d/notify-web_1"}
 
 
 def test_a_geo_site_is_restored_with_booth(old: Path, tmp_path: Path, no_systemd) -> None:
@@ -471,12 +472,15 @@ def test_booth_entries_cannot_name_other_files(name: str, monkeypatch: pytest.Mo
         from_bytes(data, "file")
 
 
-@pytest.mark.parametrize("kind", ["timer", "socket", "path"])
-def test_the_service_that_a_unit_activates_is_saved_too(kind):
-    job = f'<primitive id="job" class="systemd" type="job.{kind}"/>'
-    document = Document.from_bytes(f"<cib><configuration><resources>{job}</resources></configuration></cib>".encode())
-    assert "/etc/systemd/system/job.service" in map(str, required_files.programs(document))
-    assert "/etc/systemd/system/job.service.d" in map(str, required_files.directories(document))
+def test_units_in_a_backup_of_release_1_2_are_restored(tmp_path: Path, no_systemd) -> None:
+    unit = SavedFile("machine", "etc/systemd/system/app@.service", b"[Unit]", 0o644)
+    with tarfile.open(fileobj=io.BytesIO(to_bytes(replace(SMALL, files=(*SMALL.files, unit))))) as tar:
+        contents = json.load(tar.extractfile("backup.json"))
+    del contents["services"]
+    data = repacked({"backup.json": json.dumps(contents).encode(), f"machine/{unit.name}": unit.content})
+    node = plan_restore(from_bytes(data, "file"), machine(), {}, "file")
+    restoring.restore(node.files, SMALL.origin, directories(tmp_path), print, tmp_path)
+    assert (tmp_path / unit.name).read_bytes() == unit.content
 
 
 def test_a_backup_with_an_ha_cf_in_utf_16_is_converted() -> None:
