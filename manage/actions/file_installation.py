@@ -7,7 +7,6 @@ replaced atomically, and none is replaced unless all could be unpacked with thei
 from __future__ import annotations
 
 import base64
-import gzip
 import os
 import shlex
 import tarfile
@@ -15,7 +14,6 @@ import time
 from collections.abc import Collection, Iterable, Mapping
 from itertools import batched, chain
 from operator import itemgetter
-from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -86,7 +84,7 @@ keep_labels() {{
     [ ! -f "../$name" ] || chcon -h --reference="../$name" -- "$name" 2>/dev/null || :
   done
 }}
-cd "$work"; tar -xzf parts; rm parts; . ./steps
+cd "$work"; tar -xmf parts; rm parts; . ./steps
 """
 
 
@@ -151,7 +149,7 @@ def install(
         owners = _ask(node, [("owner", places[path].path) for path in wanted], timeout_s)
         for (path, file), owner in zip(list(wanted.items()), owners, strict=True):
             wanted[path] = file.without(missing, *map(int, owner.split(":")))
-    for path in {str(parent) for each in wanted for parent in PurePosixPath(each).parents} - wanted.keys():
+    for path in _with_parents(wanted) - wanted.keys():
         if places[path].kind != "d":
             wanted[path] = _plain_directory(path, places[path])
     changed = {places[path].path for path in (*wanted, *removed) if places[path].kind != "-"}
@@ -172,14 +170,18 @@ def _plain_directory(path: str, place: _Destination) -> PackedFile:
     return PackedFile(header)
 
 
-def _destinations(node: str, paths: Iterable[str], links: Collection[str], timeout_s: float) -> dict[str, _Destination]:
-    """Return where the paths and their parents lead on a node. The paths in `links` are not followed."""
+def _with_parents(paths: Iterable[str]) -> set[str]:
     every: set[str] = set()
     for path in paths:
         while path not in every:
             every.add(path)
             path = os.path.dirname(path)
-    ordered = sorted(every - {"/"})
+    return every
+
+
+def _destinations(node: str, paths: Iterable[str], links: Collection[str], timeout_s: float) -> dict[str, _Destination]:
+    """Return where the paths and their parents lead on a node. The paths in `links` are not followed."""
+    ordered = sorted(_with_parents(paths) - {"/"})
     answers = _ask(node, [("keep" if path in links else "follow", path) for path in ordered], timeout_s)
     places = {"/": _Destination("/", "d")}
     for path, answer in zip(ordered, answers, strict=True):
@@ -283,7 +285,7 @@ class _Steps:
 
     def run(self, node: str, timeout_s: float) -> None:
         steps = PackedFile(tarfile.TarInfo(), os.fsencode("\n".join(self._lines)))
-        data = gzip.compress(to_tar(self._inputs | {"steps": steps}), compresslevel=1)
+        data = to_tar(self._inputs | {"steps": steps})
         work = f"/var/tmp/pacekeeper-copy-{self._token}"
         for start in range(0, len(data), STDIN_BYTES_MAX):
             end = start + STDIN_BYTES_MAX

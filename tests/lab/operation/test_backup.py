@@ -26,7 +26,12 @@ alert pager "/usr/local/lib/alerts/pager"
 """
 SERVICE_FILES = r"""
 useradd -r shop; mkdir -p /etc/shop /opt/shop
-echo TOKEN=1 >/etc/shop/env; echo key >/etc/shop/tls.key; chmod 600 /etc/shop/*; setfacl -m u:shop:r /etc/shop/tls.key
+echo TOKEN=1 >/etc/shop/env; echo key >/etc/shop/tls.key; chmod 600 /etc/shop/*
+tar -cf - -C /etc/shop --format=posix --pax-option='SCHILY.acl.access:=user::rw-
+user:shop:r--
+group::---
+mask::r--
+other::---' tls.key >/root/key.tar; tar -xpf /root/key.tar --acls -C /etc/shop # The nodes have no setfacl.
 printf '#!/bin/sh\ncat /etc/shop/tls.key\n' >/opt/shop/run; chmod 755 /opt/shop/run; chown shop: /opt/shop/run
 printf '[Timer]\nOnCalendar=yearly\nUnit=nightly.service\n' >/etc/systemd/system/job.timer
 printf '[Service]\nType=oneshot\nUser=shop\nEnvironmentFile=/etc/shop/env\nExecStart=/opt/shop/run\n' \
@@ -34,7 +39,10 @@ printf '[Service]\nType=oneshot\nUser=shop\nEnvironmentFile=/etc/shop/env\nExecS
 echo "server { listen 8099; server_name $(hostname); }" >/etc/nginx/conf.d/shop.conf
 rm /etc/nginx/sites-enabled/default; systemctl daemon-reload
 """
-SERVICE_STATE = "getfacl -p /etc/shop/env /etc/shop/tls.key /opt/shop/run; cat /etc/shop/*; ls /etc/nginx/*/"
+SERVICE_STATE = """\
+tar -cf - --acls /etc/shop/env /etc/shop/tls.key /opt/shop/run | tar -tvvf - --acls | sed 's/ [0-9-]* [0-9:]* / /'
+runuser -u shop cat /etc/shop/tls.key; cat /etc/shop/env; ls /etc/nginx/*/
+"""
 KEPT = (
     "cat /etc/ha.d/authkeys /etc/ha.d/remote/ca.pem; stat -c '%n %a' /etc/ha.d/authkeys /var/lib/pacekeeper/secrets/*/*"
 )
