@@ -58,7 +58,11 @@ _PARAMETER = """\
 """
 _CHECKS = (
     ("check_url", "HTTP check", "An http or https URL on this node that must return a 2xx status."),
-    ("check_tcp", "TCP check", "PORT or HOST:PORT on this node. The server must send data or close the connection."),
+    (
+        "check_tcp",
+        "TCP check",
+        "PORT or HOST:PORT on this node, or several separated by commas. Each must send data or close the connection.",
+    ),
     ("check_command", "Check command", "A command that must exit with 0. It runs as root, without a shell."),
     ("check_timeout", "Check timeout", "The seconds for which a monitor repeats a failing check. The default is 20."),
 )

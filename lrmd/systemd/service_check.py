@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ipc.text.integer_parsing import is_number
 from ocf.lib.command_check import command_problem
-from ocf.lib.http_client import PageError, Url, check_port, fetch, read_address, read_url
+from ocf.lib.http_client import PageError, Url, check_port, fetch, read_addresses, read_url
 
 _DEFAULT_TIMEOUT_S = 20
 
@@ -19,14 +19,14 @@ class ServiceCheck:
     """The configured checks, all of which must pass. There may be none."""
 
     url: str = ""
-    address: Url | None = None
+    addresses: Sequence[Url] = ()
     command: Sequence[str] = ()
     timeout_s: int = _DEFAULT_TIMEOUT_S
 
     @classmethod
     def from_environment(cls, environ: Mapping[str, str]) -> ServiceCheck:
         """Read the resource's parameters. Raise PageError or ValueError if one is invalid."""
-        url, address, command, timeout = (
+        url, addresses, command, timeout = (
             environ.get(f"OCF_RESKEY_check_{name}", "") for name in ("url", "tcp", "command", "timeout")
         )
         timeout = timeout.removesuffix("s") or str(_DEFAULT_TIMEOUT_S)
@@ -34,7 +34,7 @@ class ServiceCheck:
             raise ValueError(f"{timeout!r} is not a positive number of seconds")
         if url:
             read_url(url)
-        return cls(url, read_address(address) if address else None, shlex.split(command), int(timeout))
+        return cls(url, read_addresses(addresses) if addresses else (), shlex.split(command), int(timeout))
 
     def problem(self, limit_s: float) -> str:
         """Run each check once, and return the first failure or "". URLs and arguments may hold passwords, so the text
@@ -42,8 +42,8 @@ class ServiceCheck:
         """
         seconds = max(1, math.ceil(limit_s))
         try:
-            if self.address is not None:
-                check_port(self.address, seconds)
+            for address in self.addresses:
+                check_port(address, seconds)
             if self.url and not (page := fetch(self.url, seconds)).good:
                 return f"check_url returned HTTP status {page.status}"
         except PageError as error:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from cib.values.scalars import interval_ms_or, is_false, is_true
 from ipc.text.address_parsing import parse_address
-from ocf.lib.http_client import PageError, read_address, read_url
+from ocf.lib.http_client import PageError, read_addresses, read_url
 
 _ID = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
 _MAPPED = re.compile(r"[\w.-]+", re.ASCII)
@@ -69,7 +69,7 @@ KINDS = {
     "service": ValueKind("a resource ID, or the ID of a promotable clone followed by ':Promoted'", _is_service),
     "units": ValueKind("one or more systemd units, separated by commas", _parses(unit_names)),
     "url": ValueKind("an http or https URL", _parses(read_url)),
-    "tcp_address": ValueKind("PORT or HOST:PORT", _parses(read_address)),
+    "tcp_address": ValueKind("PORT or HOST:PORT, or several separated by commas", _parses(read_addresses)),
     "command": ValueKind("a command and its arguments, with shell quoting", _parses(shlex.split)),
     "integer": ValueKind("a whole number", _is_number),
     "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),

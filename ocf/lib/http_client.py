@@ -94,6 +94,11 @@ def read_address(text: str) -> Url:
     return Url("tcp", (found[1] or "localhost").strip("[]"), int(found[2]), "")
 
 
+def read_addresses(text: str) -> list[Url]:
+    """Parse one or more TCP addresses, separated by commas. Raise PageError if one is invalid."""
+    return [read_address(each.strip()) for each in text.split(",")]
+
+
 def check_port(address: Url, limit_s: float) -> None:
     """Raise PageError unless the server accepts a connection, and then sends data or closes it.
 

@@ -46,6 +46,15 @@ def test_tcp_check_accepts_a_server_that_reacts(listener: socket.socket, serve: 
     assert problem(tcp=answer_once(listener, serve)) == ""
 
 
+def test_tcp_check_needs_every_address(listener: socket.socket) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        other.settimeout(10)
+        both = f"{answer_once(listener, socket.socket.close)},{answer_once(other, socket.socket.close)}"
+        assert problem(tcp=both) == ""
+        port = other.getsockname()[1]
+        assert f"port {port} " in problem(tcp=f"{answer_once(listener, socket.socket.close)},127.0.0.1:{port}")
+
+
 def test_a_frozen_server_fails_although_its_port_is_open(listener: socket.socket) -> None:
     port = listener.getsockname()[1]
     assert "timed out" in problem(tcp=f"127.0.0.1:{port}")
@@ -73,7 +82,8 @@ def test_command_check_reports_the_failure_without_the_arguments(command: str, e
 
 
 @pytest.mark.parametrize(
-    "parameters", [{"url": "/health"}, {"tcp": "0"}, {"tcp": "db"}, {"command": "a 'b"}, {"timeout": "0"}]
+    "parameters",
+    [{"url": "/health"}, {"tcp": "0"}, {"tcp": "db"}, {"tcp": "25,"}, {"command": "a 'b"}, {"timeout": "0"}],
 )
 def test_invalid_parameters_are_rejected(parameters: dict[str, str]) -> None:
     with pytest.raises((PageError, ValueError)):
