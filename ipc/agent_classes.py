@@ -11,4 +11,7 @@ KNOWN = (*RUN, *REMOVED)
 WITH_PARAMETERS = ("ocf", "stonith")
 """The classes whose agents have parameters. In other classes, the agent name identifies one service per node."""
 
+KEEP_PARAMETER = "keep_processes"
+"""The parameter that lets the processes of a systemd unit outlive the resource's stop."""
+
 NEVER_PROMOTED = ("lsb", "systemd", "service", *REMOVED)

@@ -20,6 +20,7 @@ from enum import Enum
 
 import msgspec
 
+from ipc.agent_classes import KEEP_PARAMETER, WITH_PARAMETERS
 from lrmd.action_types import (
     OPERATION_PARAMETERS,
     RELOAD_SERVICE,
@@ -149,6 +150,9 @@ def operation_for_step(operation: Operation, step: ExecutionStep, started: Start
         return operation
     parameters = {name: value for name, value in started.parameters.items() if name not in OPERATION_PARAMETERS}
     parameters.update((name, value) for name, value in operation.parameters.items() if name in OPERATION_PARAMETERS)
+    if started.agent.standard not in WITH_PARAMETERS and KEEP_PARAMETER in operation.parameters:
+        # Otherwise, the restart that applies the exemption would end the processes that it is meant to protect.
+        parameters[KEEP_PARAMETER] = operation.parameters[KEEP_PARAMETER]
     meta = {name: value for name, value in operation.meta.items() if name not in _OF_THE_INSTANCE}
     action = "monitor" if step in PROBE_STEPS else operation.action
     if _NAME in meta:

@@ -80,7 +80,8 @@ class Scripts:
                 and is_name(unit)
                 and (drop_in.is_there(unit) or drop_in.recorded_units(unit))
             ):
-                return self._units.launch(_OF_UNITS[action], unit)  # An update removed the running service's script.
+                # An update removed the running service's script.
+                return self._units.launch(operation, _OF_UNITS[action], unit)
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if action == "meta-data":
             return ImmediateResult(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
@@ -93,7 +94,7 @@ class Scripts:
             return ImmediateResult(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
         hands_over = found.hands_over and not arguments  # The libraries treat the first argument as the action.
         if hands_over and action in _OF_UNITS and has_bus():
-            return self._units.launch(_OF_UNITS[action], unit, script)
+            return self._units.launch(operation, _OF_UNITS[action], unit, script)
         if action == "reload" and not hands_over and "reload" not in read_text(path):
             return ImmediateResult(OcfExit.UNIMPLEMENTED)  # Many scripts silently ignore an unknown action.
         environment = dict(self._base)

@@ -7,6 +7,7 @@ to systemd. `lrmd.systemd` runs their operations.
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from ipc.agent_classes import KEEP_PARAMETER
 from ipc.text.xml_escaping import escape_xml_text, quote_xml_attribute
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, entries, is_name, paths, read_text
 from lrmd.messages import AgentName, OcfExit, Operation
@@ -16,6 +17,7 @@ PATH_VARIABLE = "SYSTEMD_UNIT_PATH"
 """systemd's own variable. It replaces the default directories, or precedes them if it ends with a colon."""
 TIMEOUT_VARIABLE = "OCF_RESKEY_CRM_meta_timeout"
 """The operation's timeout in milliseconds."""
+INTERVAL_VARIABLE = "OCF_RESKEY_CRM_meta_interval"
 GENERATED = "generator"
 """The name prefix of the directories that systemd's generators write at each boot."""
 
@@ -66,7 +68,12 @@ _CHECKS = (
     ("check_command", "Check command", "A command that must exit with 0. It runs as root, without a shell."),
     ("check_timeout", "Check timeout", "The seconds for which a monitor repeats a failing check. The default is 20."),
 )
-"""The name, summary and description of each parameter. See `lrmd.systemd.service_check`."""
+"""The name, summary and description of each parameter of `lrmd.systemd.service_check`."""
+_KEEP = (
+    KEEP_PARAMETER,
+    "Keep leftover processes",
+    "If true, processes may outlive the unit. The default is true only for units such as ssh, cron and libvirtd.",
+)
 
 
 class SystemdClass:
@@ -120,15 +127,19 @@ class SystemdClass:
             if action == "stop":
                 return ImmediateResult(OcfExit.OK)  # Without systemd, no unit can be running.
             raise AgentNotFound(agent, f"systemd is not running on this node (process 1 is {_process_1()})")
-        # A probe only asks whether the unit runs, and a stop must work with invalid parameters.
-        is_checked = action == "start" or (action == "monitor" and operation.interval_ms > 0)
-        checks = {name: operation.parameters.get(name, "") for name, _, _ in _CHECKS} if is_checked else {}
-        variables = {f"OCF_RESKEY_{name}": value for name, value in checks.items() if value}
-        return self.launch(action, unit, variables={**variables, TIMEOUT_VARIABLE: str(operation.timeout_ms)})
+        return self.launch(operation, action, unit)
 
-    def launch(self, action: str, unit: str, *script: str, variables: Mapping[str, str] | None = None) -> Launch:
+    def launch(self, operation: Operation, action: str, unit: str, *script: str) -> Launch:
         """Return the command that starts, stops, reloads or monitors a unit, with its init script if it has one."""
-        environment = {**self._base, **(variables or {})}
+        # A probe only asks whether the unit runs, and a stop must work with invalid parameters.
+        is_checked = not script and (action == "start" or (action == "monitor" and operation.interval_ms > 0))
+        names = [KEEP_PARAMETER, *(name for name, _, _ in _CHECKS if is_checked)]
+        environment = {
+            **self._base,
+            **{f"OCF_RESKEY_{name}": value for name in names if (value := operation.parameters.get(name))},
+            TIMEOUT_VARIABLE: str(operation.timeout_ms),
+            INTERVAL_VARIABLE: str(operation.interval_ms),
+        }
         return Launch((_MODULE, action, unit, *script), environment, module=_MODULE, standard="systemd")
 
     def _metadata(self, agent: AgentName, unit: str) -> str:
@@ -140,7 +151,7 @@ class SystemdClass:
         said = _description(read_text(path)) or unit
         return _METADATA.format(
             name=quote_xml_attribute(agent.type),
-            parameters="".join(_PARAMETER.format(*each) for each in _CHECKS),
+            parameters="".join(_PARAMETER.format(*each) for each in (*_CHECKS, _KEEP)),
             long=escape_xml_text(said),
             short=escape_xml_text(f"systemd unit {unit}"),
         )

@@ -2,6 +2,8 @@
 
 - `operation`: the entry point
 - `unit_states`: pure functions that map unit states to OCF results
+- `members`: the units of which a resource consists
+- `cgroups` and `leftovers`: find and end the processes of these units
 - `dbus_client`: the D-Bus client
 - `drop_in`: the drop-in file that puts a unit under cluster control
 - `resource_units`: the units that run the same service as a resource

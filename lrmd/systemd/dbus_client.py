@@ -5,7 +5,6 @@ other sender can impersonate systemd.
 """
 
 import contextlib
-import signal
 from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import Any, cast
@@ -14,7 +13,7 @@ from jeepney import DBusAddress, DBusErrorResponse, MatchRule, Message, Properti
 from jeepney.io.blocking import DBusConnection, Proxy, open_dbus_connection
 from jeepney.wrappers import unwrap_msg
 
-from lrmd.systemd.unit_states import NO_OP_PROGRAMS, UnitState
+from lrmd.systemd.unit_states import NO_OP_PROGRAMS, UnitRun, UnitState
 
 _NAME = "org.freedesktop.systemd1"
 _MANAGER = DBusAddress("/org/freedesktop/systemd1", bus_name=_NAME, interface=f"{_NAME}.Manager")
@@ -77,31 +76,61 @@ class Systemd:
         """Return the file from which a unit was generated, or an empty string."""
         return str(self._get(path, _UNIT, "SourcePath"))
 
-    def parts(self, path: str, unit: str) -> list[str]:
-        """If a systemd service exists only to group other units, and itself just runs `true`, return the units that it
-        groups.
+    def related(self, path: str, *dependencies: str) -> list[str]:
+        """Return the units in any of a unit's dependency lists, such as `Wants`."""
+        found: set[str] = set()
+        for name in dependencies:
+            try:
+                found.update(self._names(path, name))
+            except SystemdRefusal as error:
+                if error.name != "UnknownProperty":  # Older versions of systemd lack `Upholds`.
+                    raise
+        return sorted(each for each in found if "@." not in each)  # A template cannot be loaded.
 
-        For any other unit, the result is empty.
-        """
+    def is_umbrella(self, path: str, unit: str) -> bool:
+        """Return whether a unit only groups other units, as a target or a service that runs `true` does."""
+        if unit.endswith(".service"):
+            programs = cast("list[tuple[object, ...]]", self._get(path, _SERVICE, "ExecStart"))
+            if any(program[0] not in NO_OP_PROGRAMS for program in programs):
+                return False
+        return unit.endswith((".service", ".target")) and self.load_state(path) == "loaded"
+
+    def is_infrastructure(self, path: str) -> bool:
+        """Return whether a unit belongs to the early boot, or is a synchronisation point such as time-sync.target."""
+        return not self._get(path, _UNIT, "DefaultDependencies") or bool(self._get(path, _UNIT, "RefuseManualStart"))
+
+    def ends_by_itself(self, path: str, unit: str) -> bool:
+        """Return whether a unit is a oneshot service that does not stay active."""
         if not unit.endswith(".service"):
-            return []
-        programs = cast("list[tuple[object, ...]]", self._get(path, _SERVICE, "ExecStart"))
-        if any(program[0] not in NO_OP_PROGRAMS for program in programs):
-            return []
-        return sorted({*self._names(path, "ConsistsOf"), *self._names(path, "BoundBy")})
+            return False
+        return self._get(path, _SERVICE, "Type") == "oneshot" and not self._get(path, _SERVICE, "RemainAfterExit")
 
-    def persistent_parts(self, path: str, parts: Iterable[str]) -> list[str]:
-        """Filter `parts`, the units that a systemd service groups.
+    def accepts_connections(self, path: str, unit: str) -> bool:
+        """Return whether a unit is a socket that starts a service instance for each connection."""
+        return unit.endswith(".socket") and bool(self._get(path, f"{_NAME}.Socket", "Accept"))
 
-        Return those that start together with that service and are expected to stay active.
-        """
-        started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
-        return [each for each in parts if each in started and not self._ends_by_itself(each)]
+    def instances(self, template: str) -> list[str]:
+        """Return the loaded services whose names begin with `template`, such as `echo@`, unless they have failed."""
+        listed = self._manage("ListUnitsByPatterns", "asas", [], [f"{template}*.service"])[0]
+        return [str(name) for name, _, _, active, *_ in listed if active != "failed"]
 
-    def timer_jobs(self, path: str, unit: str) -> list[str]:
-        """Return the services that a timer starts. For any other unit, the result is empty."""
-        triggered = self._names(path, "Triggers") if unit.endswith(".timer") else []
-        return [each for each in triggered if each.endswith(".service")]
+    def latest_run(self, path: str, unit: str) -> UnitRun:
+        """Return a service's latest run. For other units, the result is constant."""
+        if not unit.endswith(".service"):
+            return UnitRun()
+        started_us = cast("int", self._get(path, _UNIT, "InactiveExitTimestampMonotonic"))
+        return UnitRun(cast("int", self._get(path, _SERVICE, "NRestarts")), started_us)
+
+    def leaves_processes(self, path: str, unit: str) -> bool:
+        """Return whether a service's settings let processes survive its stop."""
+        if not unit.endswith(".service"):
+            return False
+        kill_mode, sends_sigkill = (self._get(path, _SERVICE, name) for name in ("KillMode", "SendSIGKILL"))
+        return kill_mode in ("process", "none") or not sends_sigkill
+
+    def root_cgroup(self) -> str:
+        """Return the cgroup below which systemd keeps its units. It is empty except in some containers."""
+        return str(self._get(_MANAGER.object_path, f"{_NAME}.Manager", "ControlGroup"))
 
     def main_pid(self, path: str, unit: str) -> int:
         """Return the pid of a service's main process, or 0 if the unit has none."""
@@ -146,15 +175,11 @@ class Systemd:
         result = self._result(path, unit.rpartition(".")[2])
         tried = self._get(path, _UNIT, "ConditionTimestampMonotonic") != 0
         is_met = all(self._get(path, _UNIT, name) for name in ("ConditionResult", "AssertResult")) if tried else True
-        return UnitState(active, sub, has_job, result, is_met)
+        return UnitState(active, sub, has_job, result, is_met, load=self.load_state(path))
 
     def enqueue_job(self, method: str, unit: str) -> str:
         """Queue a job such as `StartUnit` or `StopUnit`, replacing conflicting jobs, and return its path."""
         return str(self._manage(method, "ss", unit, "replace")[0])
-
-    def kill(self, unit: str) -> None:
-        """Send SIGKILL to all processes of a unit."""
-        self._manage("KillUnit", "ssi", unit, "all", int(signal.SIGKILL))
 
     def can_reload(self, path: str) -> bool:
         return bool(self._get(path, _UNIT, "CanReload"))
@@ -187,10 +212,10 @@ class Systemd:
                 bus.AddMatch(rule)
         self._manage("Subscribe")
 
-    def wait(self) -> None:
+    def wait(self, limit_s: float = _POLL_S) -> None:
         """Wait until a unit may have changed since the last call to `state`."""
         with _translating_errors(), contextlib.suppress(TimeoutError):
-            self._connection.recv_until_filtered(self._changes, timeout=_POLL_S)
+            self._connection.recv_until_filtered(self._changes, timeout=limit_s)
 
     def job_result(self, job: str) -> str:
         """Return a job's result, such as `done`, `timeout` or `dependency`, or an empty string if none was received."""
@@ -198,12 +223,6 @@ class Systemd:
 
     def _names(self, path: str, name: str) -> list[str]:
         return [str(each) for each in cast("list[object]", self._get(path, _UNIT, name))]
-
-    def _ends_by_itself(self, unit: str) -> bool:
-        if not unit.endswith(".service"):
-            return False
-        path = self.load(unit)
-        return self._get(path, _SERVICE, "Type") == "oneshot" and not self._get(path, _SERVICE, "RemainAfterExit")
 
     def _has_job(self, path: str) -> bool:
         return cast("tuple[int, str]", self._get(path, _UNIT, "Job"))[0] != 0
@@ -216,7 +235,7 @@ class Systemd:
         status = self._get(path, interface, "ExecMainStatus") if kind == "service" else 0
         return f"{result} {status}" if status and result != "success" else result
 
-    def _manage(self, method: str, signature: str | None = None, *values: str | int) -> tuple[Any, ...]:
+    def _manage(self, method: str, signature: str | None = None, *values: str | list[str]) -> tuple[Any, ...]:
         return self._call(new_method_call(_MANAGER, method, signature, values))
 
     def _get(self, path: str, interface: str, name: str) -> object:

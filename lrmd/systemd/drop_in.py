@@ -8,14 +8,16 @@ deadlock. A stop therefore removes the drop-in first and makes systemd reload.
 """
 
 import contextlib
+import math
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from ipc.files.background_writer import DISK_ERRORS
 from ipc.files.descriptors import exclusive_lock
 from ipc.files.node_directories import NodeDirectories
 from ipc.files.optional_files import text_or_empty
+from lrmd.systemd.unit_states import UnitRun
 
 BEFORE = (
     "pacekeeper-remoted.service"
@@ -33,6 +35,8 @@ Their monitors write no drop-in, as nothing would remove it.
 
 _NOTE = "run-by-the-cluster"
 """The file next to the drop-in that lists the started units. systemd ignores it, as it does not end in .conf."""
+_RUNS = "latest-runs"
+_FAILED_CHECK = "failed-check"
 _TEXT = "[Unit]\nDescription=Run by the cluster: {}\nBefore={}\n"
 _BY_UNIT_TYPE = {".service": "\n[Service]\nRestart=no\n", ".timer": "\n[Timer]\nPersistent=false\n"}
 """systemd records a timer's last run on each node, so a persistent timer would repeat the runs of the other nodes."""
@@ -71,18 +75,49 @@ def record_units(name: str, units: Sequence[str]) -> None:
     other units.
 
     The record lets the cluster stop them later, even if the alias has since been removed or the grouping unit masked.
-    An empty list deletes the record.
+    An empty list deletes all records of the resource.
     """
     path = path_of(name).with_name(_NOTE)
     if units and list(units) != [name]:
         _write(path, "".join(f"{unit}\n" for unit in units))
     else:
-        _remove(path)
+        for each in (_NOTE,) if units else (_NOTE, _RUNS, _FAILED_CHECK):
+            _remove(path.with_name(each))
 
 
 def recorded_units(name: str) -> list[str]:
     """Return the systemd units that were recorded as started through the alias or grouping unit `name`."""
     return text_or_empty(path_of(name).with_name(_NOTE)).split()
+
+
+def record_runs(name: str, runs: Mapping[str, UnitRun]) -> None:
+    """Record the latest runs of a healthy resource's units, with which later monitors compare."""
+    lines = (f"{unit} {run.restarts} {run.started_us}\n" for unit, run in runs.items())
+    _write(path_of(name).with_name(_RUNS), "".join(lines))
+
+
+def recorded_runs(name: str) -> tuple[dict[str, UnitRun], float]:
+    """Return the recorded runs of a resource's units, and the Unix time at which they were recorded."""
+    path = path_of(name).with_name(_RUNS)
+    if not os.access(path, os.W_OK):
+        return {}, 0  # On a read-only /run, the record would outlast the recovery and fail every later monitor.
+    lines = map(str.split, text_or_empty(path).splitlines())
+    runs = {unit: UnitRun(int(restarts), int(started_us)) for unit, restarts, started_us in lines}
+    return runs, path.stat().st_mtime if runs else 0
+
+
+def record_check(name: str, timeout_s: int, *, has_passed: bool) -> None:
+    """Record the result of a resource's latest service check, for its stop."""
+    path = path_of(name).with_name(_FAILED_CHECK)
+    if not has_passed:
+        _write(path, str(timeout_s))
+    elif os.path.exists(path):
+        _remove(path)
+
+
+def failed_check_timeout(name: str) -> float:
+    """Return the timeout of a resource's service check if the latest check has failed, and otherwise infinity."""
+    return float(text_or_empty(path_of(name).with_name(_FAILED_CHECK)) or math.inf)
 
 
 def units() -> list[str]:

@@ -4,6 +4,7 @@ Source: journalctl(1), systemd.journal-fields(7).
 """
 
 from collections.abc import Sequence
+from itertools import pairwise
 
 from ipc.access.secret_masking import masked_output
 from ipc.system.programs import ProgramError, run_program
@@ -12,6 +13,8 @@ LINES_MAX = 4
 _LINE_CHARACTERS_MAX = 1000
 _ASKING_S = 2.0
 _BEGINNING = ("Starting ", "Started ")
+_STOP_JOBS = ("stop", "restart", "try-restart")
+_JOB_TYPES = (*_STOP_JOBS, "start", "verify-active", "reload", "try-reload", "reload-or-start", "nop")
 
 
 def recent_messages(units: Sequence[str], since: float) -> str:
@@ -24,6 +27,12 @@ def was_stopped_on_request(unit: str) -> bool:
     """Return whether a unit's last job was a stop. systemd itself discards a stopped unit's state."""
     jobs = (f"JOB_TYPE={kind}" for kind in ("start", "stop"))
     return _query("--boot", "--lines=1", "--output-fields=JOB_TYPE", "_PID=1", f"UNIT={unit}", *jobs).strip() == "stop"
+
+
+def has_crashed(unit: str, since: float) -> bool:
+    """Return whether a unit has failed since a given time and was then started again, other than by a restart job."""
+    events = _query(f"--since=@{since:.6f}", "--output-fields=JOB_TYPE,UNIT_RESULT", "_PID=1", f"UNIT={unit}").split()
+    return any(event not in _JOB_TYPES and after not in _STOP_JOBS for event, after in pairwise([*events, "stop"]))
 
 
 def _query(*arguments: str) -> str:

@@ -11,26 +11,33 @@ import shlex
 import signal
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn
 
-from lrmd.classes.systemd import TIMEOUT_VARIABLE
+from ipc.agent_classes import KEEP_PARAMETER
+from lrmd.classes.systemd import INTERVAL_VARIABLE, TIMEOUT_VARIABLE
 from lrmd.classes.systemd_redirect import INIT_D
 from lrmd.systemd import drop_in, init_script, journal
+from lrmd.systemd.cgroups import Cgroups
 from lrmd.systemd.dbus_client import BusUnavailable, Systemd, SystemdRefusal
+from lrmd.systemd.leftovers import KEEP_VALUES, Terminator, keeps_processes
+from lrmd.systemd.members import Members, members_of
 from lrmd.systemd.service_check import ServiceCheck
 from lrmd.systemd.unit_states import (
     ScriptStatus,
+    UnitRun,
     UnitState,
     UnitVerdict,
     by_script,
     monitored,
     parts_monitored,
     parts_started,
+    servers_monitored,
     started,
     stopped,
+    was_restarted,
 )
 from lrmd.unit_advice import REQUEST_VARIABLE, advice_line
 from ocf.agent import AgentError, Exit
@@ -43,8 +50,8 @@ _STOP_AGAIN_S = 1.0
 """The delay before stopping a unit again if it is still running or was restarted."""
 _CHECK_AGAIN_S = 0.1
 """The delay between checks while a started unit does not answer yet."""
-_JOB_GRACE = 2 / 3
-"""The share of the stop timeout after which a timer's job is killed. A stop that timed out would fence the node."""
+_PROCESSES_AGAIN_S = 0.1
+"""The delay between searches for a stopping resource's processes, whose exit causes no signal from systemd."""
 _PID_FILE_S = 5.0
 """How long a script may report "stopped" for a started unit that has no process."""
 _NOT_BY_US = "the unit was started manually or by another unit"
@@ -65,14 +72,16 @@ class _Service:
     """The unit's primary name, with aliases resolved."""
     path: str
     load_state: str
-    parts: Sequence[str]
-    """For an umbrella unit, the units that stop with it."""
-    needed: Sequence[str]
-    """The parts that must be running."""
+    members: Members
     script: str
     """The path of the init script, if known."""
     is_script: bool
     """Whether the service has only an init script and no native unit."""
+
+    @property
+    def needed(self) -> Sequence[str]:
+        """For an umbrella unit, the units that must be running."""
+        return self.members.needed
 
     def ask_script(self, state: UnitState) -> ScriptStatus:
         """Run the init script's `status` action if the unit's state does not show whether the service is running.
@@ -94,7 +103,10 @@ class _Operation:
         self._name = name
         self._script = script
         self._service_check = ServiceCheck()
-        self._kill_jobs_at = time.monotonic() + float(os.environ.get(TIMEOUT_VARIABLE, "inf")) / 1000 * _JOB_GRACE
+        self._terminator = Terminator(float(os.environ.get(TIMEOUT_VARIABLE, "inf")) / 1000)
+        self._keep = os.environ.get(f"OCF_RESKEY_{KEEP_PARAMETER}", "")
+        self._stopping: dict[str, None] = {}
+        """The units that the stop has found so far. systemd forgets the dependencies of a stopped unit."""
         self._check_deadline = 0.0
         self._check_failure = ""
         self._job = ""
@@ -110,6 +122,8 @@ class _Operation:
             self._service_check = ServiceCheck.from_environment(os.environ)
         except (PageError, ValueError) as error:
             return UnitVerdict(Exit.NOT_CONFIGURED, f"invalid check parameter: {error}")
+        if action == "start" and self._keep and self._keep.lower() not in KEEP_VALUES:
+            return UnitVerdict(Exit.NOT_CONFIGURED, f"{KEEP_PARAMETER} must be true or false")
         do = {"start": self._start, "stop": self._stop, "monitor": self._monitor, "reload": self._reload}[action]
         while True:
             try:
@@ -134,14 +148,13 @@ class _Operation:
         first, *noted = drop_in.recorded_units(self._name) or [self._name]
         path = systemd.load(first)
         unit, load_state = systemd.name(path), systemd.load_state(path)
+        members = members_of(systemd, unit, noted)
         if load_state != "loaded":
             is_script = bool(self._script) and load_state == "not-found"
-            return _Service(unit, path, load_state, noted, noted, self._script, is_script)
+            return _Service(unit, path, load_state, members, self._script, is_script)
         source = systemd.source(path)
         is_script = Path(source).parent in INIT_D
-        parts = systemd.parts(path, unit)
-        needed = systemd.persistent_parts(path, parts) if parts else []
-        return _Service(unit, path, load_state, parts, needed, source if is_script else self._script, is_script)
+        return _Service(unit, path, load_state, members, source if is_script else self._script, is_script)
 
     def _monitor(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         follows = False
@@ -159,27 +172,80 @@ class _Operation:
                     is_enabled = systemd.is_enabled(service.path)
                     verdict = UnitVerdict(Exit.OK, "the unit is enabled in systemd" if is_enabled else _NOT_BY_US)
                 self._adopt_running(systemd, service)
+        elif verdict.exit_code == Exit.NOT_RUNNING and (remains := self._remains(systemd, service)):
+            # After "not running", the cluster could start a second copy without a stop on this node.
+            return UnitVerdict(Exit.GENERIC, f"{verdict.reason or 'the unit is not running'}, but {remains}")
         return verdict
+
+    def _remains(self, systemd: Systemd, service: _Service) -> str:
+        """Describe the processes or active units of a resource that is not running. Return "" if there are none."""
+        if left := self._processes(systemd, [*service.members.units, *self._instances(systemd, service.members)]):
+            return _describe_processes(left)
+        states = self._states(systemd, service.members.units[1:])
+        return ", ".join(f"{unit} is {state}" for unit, state in states.items() if state.is_running)
+
+    def _instances(self, systemd: Systemd, members: Members) -> list[str]:
+        """Return the services that handle the connections of the resource's sockets."""
+        templates = tuple(each for each in members.templates if not keeps_processes(f"{each}.service", self._keep))
+        if not templates:
+            return []
+        with_cgroup = (unit for unit in Cgroups(systemd.root_cgroup()).units if unit.startswith(templates))
+        found = {*with_cgroup, *(unit for each in templates for unit in systemd.instances(each))}
+        return sorted(unit for unit in found if unit.endswith(".service") and not drop_in.is_there(unit))
+
+    def _processes(self, systemd: Systemd, units: Iterable[str]) -> dict[str, list[int]]:
+        """Return the pids of each unit that has processes, unless it may keep them."""
+        cgroups = Cgroups(systemd.root_cgroup())
+        return {
+            unit: pids for unit in units if not keeps_processes(unit, self._keep) and (pids := cgroups.processes(unit))
+        }
 
     def _check_serving(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
         """Like `_check`, but also run the service check. Return None if it has failed and may still be repeated."""
-        verdict = self._check(systemd, service, may_postpone=watch.is_immediate_run())
+        states = self._states(systemd, service.members.units)
+        runs = _latest_runs(systemd, service)
+        if unit := self._restarted_unit(service, states, runs):
+            subject = "the unit" if unit == self._name else unit
+            return UnitVerdict(Exit.GENERIC, f"{subject} has ended unexpectedly, and systemd restarts it")
+        verdict = self._check(systemd, service, states, may_postpone=watch.is_immediate_run())
         if verdict is None or verdict.exit_code != Exit.OK:
             return verdict
+        if failure := servers_monitored({unit: states[unit] for unit in service.members.servers if unit in states}):
+            return failure
+        if drop_in.PAST_THE_CLUSTER not in os.environ:
+            drop_in.record_runs(self._name, runs)
         self._check_deadline = self._check_deadline or time.monotonic() + self._service_check.timeout_s
         if self._is_serving(self._check_deadline - time.monotonic()):
             return verdict
         return None if time.monotonic() < self._check_deadline else UnitVerdict(Exit.GENERIC, self.waits_for)
 
+    def _restarted_unit(self, service: _Service, states: Mapping[str, UnitState], runs: Mapping[str, UnitRun]) -> str:
+        """Return a unit that systemd has restarted since the resource was last healthy, or ""."""
+        # A probe accepts the earlier restarts, so that a unit can be adopted and a failure can be cleaned up.
+        is_probe = os.environ.get(INTERVAL_VARIABLE, "0") == "0"
+        earlier, since = ({}, 0.0) if is_probe else drop_in.recorded_runs(self._name)
+        daemons = (service.unit, *service.needed, *service.members.servers)
+        for unit, run in runs.items():
+            if was_restarted(states[unit], run, earlier.get(unit)):
+                return unit
+            # systemd does not count a restart by a socket, by `Upholds=` or by an `OnFailure=` unit.
+            if unit in daemons and run != earlier.get(unit, run) and journal.has_crashed(unit, since):
+                return unit
+        return ""
+
     def _is_serving(self, limit_s: float) -> bool:
         self.waits_for = self._check_failure or "the unit is active, but its check has not finished"
         problem = self._service_check.problem(limit_s)
         self.waits_for = self._check_failure = f"the unit is active, but its check fails: {problem}"
+        if self._service_check.is_configured and drop_in.PAST_THE_CLUSTER not in os.environ:
+            drop_in.record_check(self._name, self._service_check.timeout_s, has_passed=not problem)
         return not problem
 
-    def _check(self, systemd: Systemd, service: _Service, *, may_postpone: bool = False) -> UnitVerdict | None:
+    def _check(
+        self, systemd: Systemd, service: _Service, all_states: Mapping[str, UnitState], *, may_postpone: bool = False
+    ) -> UnitVerdict | None:
         """Return the monitor result, or None while the unit is changing state."""
-        states = self._states(systemd, service.needed) or {service.unit: self._state(systemd, service)}
+        states = {unit: all_states[unit] for unit in service.needed or [service.unit]}
         if may_postpone and any(_is_changed_deliberately(systemd, *each) for each in states.items()):
             watch.postpone(self.waits_for)
         if watch.is_recurring_run() and any(each.has_job and not each.is_running for each in states.values()):
@@ -210,7 +276,7 @@ class _Operation:
             with drop_in.reload_lock(), contextlib.suppress(SystemdRefusal):
                 systemd.reload()  # This generates a unit for a newly installed script.
             service = self._service(systemd)
-        runs = self._check(systemd, service) == UnitVerdict(Exit.OK)
+        runs = self._check(systemd, service, self._states(systemd, service.members.units)) == UnitVerdict(Exit.OK)
         if (refusal := _unusable(service)) is not None:
             return UnitVerdict(Exit.OK) if runs else refusal
         self._install_drop_ins(systemd, service)
@@ -221,7 +287,7 @@ class _Operation:
         for unit in (service.unit, *service.needed):
             systemd.ref_unit(unit)
         if not self._job:
-            states = self._states(systemd, [service.unit, *service.needed])
+            states = self._states(systemd, service.members.units)
             for unit in (unit for unit, state in states.items() if state.active == "failed"):
                 systemd.reset_failed(unit)  # The cluster decides how often to retry a start.
             self._ordered = [service.unit, *service.needed], time.time()
@@ -229,6 +295,7 @@ class _Operation:
             self._job = systemd.enqueue_job("RestartUnit" if is_dead else "StartUnit", service.unit)
         while (verdict := self._started(systemd, service)) is None:
             systemd.wait()
+        drop_in.record_runs(self._name, _latest_runs(systemd, service))
         return self._confirmed(systemd, service) if verdict.exit_code == Exit.OK else verdict
 
     def _install_drop_ins(self, systemd: Systemd, service: _Service) -> None:
@@ -283,17 +350,50 @@ class _Operation:
         return UnitVerdict(Exit.OK)
 
     def _stop(self, systemd: Systemd, service: _Service) -> UnitVerdict:
-        units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.recorded_units(self._name)[1:]]))
-        for unit in (self._name, *drop_in.recorded_units(self._name), *units):
+        released = [self._name, *drop_in.recorded_units(self._name), *service.members.units]
+        for unit in released:
             drop_in.remove(unit)
-        # A timer's job would otherwise overlap with its run on the next node. Another resource may own that service.
-        jobs = [each for each in systemd.timer_jobs(service.path, service.unit) if not drop_in.is_there(each)]
-        units += jobs
-        _follow(systemd, service, *jobs)
+        _follow(systemd, service)
+        self._stop_members(systemd, service.members, released)
+        # Meanwhile, a socket may have accepted a connection, or the other user of a shared unit may have stopped.
+        while self._add_members(systemd, members := self._service(systemd).members):
+            self._stop_members(systemd, members, released)
+        units = list(self._stopping)
+        for unit, state in self._states(systemd, units).items():
+            if state.was_killed:  # systemd can then unload the unit, which saves two reloads in a recovery.
+                with contextlib.suppress(SystemdRefusal):
+                    systemd.reset_failed(unit)
+        # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
+        _reload_if_needed(systemd, released)
+        if service.ask_script(UnitState("inactive")) is ScriptStatus.RUNS:  # It runs outside its unit.
+            self.waits_for = f"the unit has stopped, but `{service.script} status` reports that the service is running"
+            if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
+                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and the script's `stop` action failed")
+        drop_in.record_units(self._name, ())
+        return UnitVerdict(Exit.OK)
+
+    def _add_members(self, systemd: Systemd, members: Members) -> bool:
+        """Add units to those that must stop, and return whether any of them is new."""
+        known = len(self._stopping)
+        self._stopping |= dict.fromkeys([*members.units, *self._instances(systemd, members)])
+        return len(self._stopping) > known
+
+    def _stop_members(self, systemd: Systemd, members: Members, released: Sequence[str]) -> None:
+        """Stop the units, and wait until their cgroups are empty. `released` are the units that lost their drop-in."""
+        self._add_members(systemd, members)
+        units = list(self._stopping)
+        # A frozen server ignores the stop, and would delay its failover for the whole timeout.
+        idle_limit_s = drop_in.failed_check_timeout(self._name)
         ordered_at: dict[str, float] = {}
-        while left := {unit: state for unit, state in self._states(systemd, units).items() if stopped(state) is None}:
-            if systemd.is_being_changed(drop_in.BEFORE):
-                _reload_if_needed(systemd, units)
+        while True:
+            left = {unit: state for unit, state in self._states(systemd, units).items() if stopped(state) is None}
+            processes = self._processes(systemd, units)
+            if not left and not processes:
+                return
+            if not left:
+                self.waits_for = f"the unit has stopped, but {_describe_processes(processes)}"
+            elif systemd.is_being_changed(drop_in.BEFORE):
+                _reload_if_needed(systemd, released)
             long_ago = time.monotonic() - _STOP_AGAIN_S
             due = [
                 unit
@@ -301,25 +401,12 @@ class _Operation:
                 if unit not in ordered_at or (not state.has_job and ordered_at[unit] <= long_ago)
             ]
             for unit in due:
-                _request_stop(systemd, unit)
+                _request_stop(systemd, unit, is_part=unit != units[0])
                 ordered_at[unit] = time.monotonic()
-            for unit in left.keys() & jobs if time.monotonic() > self._kill_jobs_at else ():
-                with contextlib.suppress(SystemdRefusal):
-                    systemd.kill(unit)
+            abandoned = [pid for unit, pids in processes.items() if unit not in left for pid in pids]
+            self._terminator.advance([pid for pids in processes.values() for pid in pids], abandoned, idle_limit_s)
             if not due:
-                systemd.wait()
-        for unit, state in self._states(systemd, units).items():
-            if state.was_killed:  # systemd can then unload the unit, which saves two reloads in a recovery.
-                with contextlib.suppress(SystemdRefusal):
-                    systemd.reset_failed(unit)
-        # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
-        _reload_if_needed(systemd, units)
-        if service.ask_script(UnitState("inactive")) is ScriptStatus.RUNS:  # It runs outside its unit.
-            self.waits_for = f"the unit has stopped, but `{service.script} status` reports that the service is running"
-            if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
-                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and the script's `stop` action failed")
-        drop_in.record_units(self._name, ())
-        return UnitVerdict(Exit.OK)
+                systemd.wait(_PROCESSES_AGAIN_S)
 
     def _state(self, systemd: Systemd, service: _Service) -> UnitState:
         state = systemd.state(service.path, service.unit)
@@ -336,8 +423,23 @@ class _Operation:
 
 def _report_advice(systemd: Systemd, service: _Service) -> None:
     if REQUEST_VARIABLE in os.environ and service.load_state == "loaded":
-        paths = {service.unit: service.path} | {unit: systemd.load(unit) for unit in service.needed}
-        sys.stderr.write(advice_line(systemd.time_limits(path, unit) for unit, path in paths.items()))
+        limits = {unit: systemd.time_limits(systemd.load(unit), unit) for unit in service.members.units}
+        # A start does not wait for the other members, such as a timer's job.
+        awaited, own_start = (service.unit, *service.needed), limits[service.unit][0]
+        sys.stderr.write(
+            advice_line(
+                (start if unit in awaited else own_start, stop, phases)
+                for unit, (start, stop, phases) in limits.items()
+            )
+        )
+
+
+def _latest_runs(systemd: Systemd, service: _Service) -> dict[str, UnitRun]:
+    return {unit: systemd.latest_run(systemd.load(unit), unit) for unit in service.members.units}
+
+
+def _describe_processes(processes: Mapping[str, Sequence[int]]) -> str:
+    return "processes remain in " + ", ".join(f"{unit} (pid {pids[0]})" for unit, pids in processes.items())
 
 
 def _main_pids(systemd: Systemd, service: _Service) -> list[int]:
@@ -355,15 +457,16 @@ def _is_changed_deliberately(systemd: Systemd, unit: str, state: UnitState) -> b
     return journal.was_stopped_on_request(unit) or systemd.state(systemd.load(unit), unit) != state
 
 
-def _follow(systemd: Systemd, service: _Service, *others: str) -> None:
-    systemd.subscribe([service.path, *map(systemd.load, (*service.parts, *others))])
+def _follow(systemd: Systemd, service: _Service) -> None:
+    systemd.subscribe(map(systemd.load, service.members.units))
 
 
-def _request_stop(systemd: Systemd, unit: str) -> None:
+def _request_stop(systemd: Systemd, unit: str, *, is_part: bool) -> None:
     try:
         systemd.enqueue_job("StopUnit", unit)
     except SystemdRefusal as error:
-        if error.name != "NoSuchUnit":  # That unit has already gone, but others may remain.
+        # A unit may have gone while others remain. A part with `RefuseManualStop=` stops together with its unit.
+        if error.name != "NoSuchUnit" and not is_part:
             raise
 
 

@@ -1,5 +1,7 @@
 """Names the systemd units that run the same service as a resource."""
 
+import re
+
 from lrmd.classes.systemd import unit_name
 from lrmd.classes.systemd_redirect import unit_of
 from lrmd.exit_code_mapping import SCRIPTS
@@ -42,6 +44,17 @@ _PACKAGED = {
 """For each OCF agent, the distribution's systemd units that run the same server."""
 _STARTS_ITS_UNITS = ("nfsserver", "postfix")
 """The OCF agents that may start their server through systemd. The others run the server's program."""
+_NEEDED_BY_MACHINE = re.compile(
+    r"(sshd?|dbus(-broker)?|network(ing)?|NetworkManager|wickedd?|firewalld|nftables|chronyd?|ntp(d|sec)?|getty@.*"
+    r"|systemd-(networkd|resolved|timesyncd|journald|udevd|logind)|heartbeat.*|pacekeeper-.*|pacemaker|corosync.*|sbd)"
+    r"\.(service|socket)|(sysinit|basic|multi-user|graphical|default|(local|remote)-fs|network(-online)?)\.target"
+    r"|(-|boot|boot-efi|usr|var)\.mount"
+)
+
+
+def is_needed_by_machine(unit: str) -> bool:
+    """Return whether a node could not boot, join the cluster or be repaired without this unit."""
+    return bool(_NEEDED_BY_MACHINE.fullmatch(unit))
 
 
 def units_of(standard: str, kind: str) -> list[str]:

@@ -36,6 +36,10 @@ class ServiceCheck:
             read_url(url)
         return cls(url, read_addresses(addresses) if addresses else (), shlex.split(command), int(timeout))
 
+    @property
+    def is_configured(self) -> bool:
+        return bool(self.url or self.addresses or self.command)
+
     def problem(self, limit_s: float) -> str:
         """Run each check once, and return the first failure or "". URLs and arguments may hold passwords, so the text
         omits them.

@@ -17,17 +17,11 @@ from ipc.system.start_guard_files import guard_path, guarded_units
 from lrmd.systemd import drop_in
 from lrmd.systemd.fstab_guards import entries_to_guard
 from lrmd.systemd.guard_list import GuardList
+from lrmd.systemd.resource_units import is_needed_by_machine
 from lrmd.systemd.start_permits import permit_paths
 from ocf.lib.fstab import read_fstab
 
 _VALID_NAME = re.compile(r"(?=.{,230}$)[\w:.\\-]+(@[\w:.\\@-]+)?\.[a-z]+", re.ASCII)
-_NEEDED_BY_MACHINE = re.compile(
-    r"(sshd?|dbus(-broker)?|network(ing)?|NetworkManager|wickedd?|firewalld|nftables|chronyd?|ntp(d|sec)?|getty@.*"
-    r"|systemd-(networkd|resolved|timesyncd|journald|udevd|logind)|heartbeat.*|pacekeeper-.*|pacemaker|corosync.*|sbd)"
-    r"\.(service|socket)|(sysinit|basic|multi-user|graphical|default|(local|remote)-fs|network(-online)?)\.target"
-    r"|(-|boot|boot-efi|usr|var)\.mount"
-)
-"""The units without which a node could not boot, join the cluster or be repaired."""
 _MOUNTS = (".mount", ".automount", ".swap")
 _PROGRAM = Path("/usr/sbin/pacekeeper")
 """A link into the installation. If the installation is deleted without `pacekeeper uninstall`, the guards open."""
@@ -46,7 +40,7 @@ class _Guard:
     """The start guard of one unit."""
 
     owners: set[str] = field(default_factory=set)
-    """The names under which resources start the unit: its own, an alias, or a unit that it is a part of."""
+    """The names under which resources start the unit: its own, an alias, its trigger, or its umbrella unit."""
     is_for_mount: bool = False
 
 
@@ -89,7 +83,9 @@ def _guards(wanted: GuardList) -> dict[str, _Guard]:
             continue
         # systemd starts the dependencies of a unit even if it refuses the unit itself.
         parts = _named(shown, "Wants", "Requires") & _named(shown, "ConsistsOf", "BoundBy")
-        for unit in filter(_may_guard, (own, *parts)):
+        # A triggered unit with another name may also have triggers that belong to the node.
+        triggered = [name for name in shown.get("Triggers", ()) if Path(name).stem == Path(own).stem]
+        for unit in filter(_may_guard, (own, *parts, *triggered)):
             guards.setdefault(unit, _Guard(is_for_mount=unit.endswith(_MOUNTS))).owners.add(each.name)
     fstab = read_fstab()
     of_units = [each for each in fstab if each.mount_unit in guards]
@@ -100,14 +96,14 @@ def _guards(wanted: GuardList) -> dict[str, _Guard]:
 
 
 def _may_guard(unit: str) -> bool:
-    return bool(_VALID_NAME.fullmatch(unit)) and not _NEEDED_BY_MACHINE.fullmatch(unit)
+    return bool(_VALID_NAME.fullmatch(unit)) and not is_needed_by_machine(unit)
 
 
 def _properties(units: Sequence[str]) -> list[dict[str, list[str]]]:
     """Return the words of each unit's properties. They are empty for a name that systemd rejects."""
     if not units:
         return []
-    names = "--property=Id,LoadState,Wants,Requires,ConsistsOf,BoundBy"
+    names = "--property=Id,LoadState,Wants,Requires,ConsistsOf,BoundBy,Triggers"
     blocks = systemctl("show", names, "--", *units, check=False, timeout_s=_SYSTEMCTL_S).output.split("\n\n")
     if len(blocks) != len(units):
         return [each for unit in units for each in _properties([unit])] if len(units) > 1 else [{}]

@@ -40,6 +40,8 @@ class UnitState:
     is_condition_met: bool = True
     is_remnant: bool = False
     """Whether the unit is active without a process only because an earlier unit file had RemainAfterExit."""
+    load: str = "loaded"
+    """`LoadState`, if the unit is inactive or failed."""
 
     def __str__(self) -> str:
         return f"{self.active} ({self.sub})" if self.sub else self.active
@@ -54,6 +56,11 @@ class UnitState:
         return self.active in _CHANGING
 
     @property
+    def is_restarting(self) -> bool:
+        """Whether the unit's process has ended, and systemd is about to restart it."""
+        return "auto-restart" in self.sub
+
+    @property
     def was_killed(self) -> bool:
         """Whether the unit failed because its process was killed."""
         return self.result.startswith(("signal", "core-dump", "oom-kill", "watchdog"))
@@ -62,6 +69,16 @@ class UnitState:
     def is_empty(self) -> bool:
         """Whether the unit is active but has no process."""
         return self.is_running and self.sub == "exited"
+
+
+@dataclass(frozen=True, slots=True)
+class UnitRun:
+    """Identifies a service's latest run."""
+
+    restarts: int = 0
+    """`NRestarts`: the restarts by systemd since the last start on request."""
+    started_us: int = 0
+    """`InactiveExitTimestampMonotonic`."""
 
 
 class ScriptStatus(Enum):
@@ -95,7 +112,7 @@ def monitored(state: UnitState) -> UnitVerdict | None:
 
 def started(state: UnitState, job_result: str) -> UnitVerdict | None:
     """Return the result of a start, or None while it is in progress."""
-    if state.has_job or state.is_changing:
+    if (state.has_job or state.is_changing) and not state.is_restarting:
         return None
     if state.is_running:
         return UnitVerdict(Exit.OK)
@@ -109,6 +126,20 @@ def stopped(state: UnitState) -> UnitVerdict | None:
     return UnitVerdict(Exit.OK)
 
 
+def was_restarted(state: UnitState, run: UnitRun, earlier: UnitRun | None) -> bool:
+    """Return whether systemd is restarting a unit, or has done so since the run `earlier`.
+
+    A start on request resets the count, so any other count than 0 or the earlier one shows a restart.
+    """
+    return state.is_restarting or run.restarts not in (0, (earlier or run).restarts)
+
+
+def servers_monitored(servers: Mapping[str, UnitState]) -> UnitVerdict | None:
+    """Return a failure if a service that a socket starts on demand has failed."""
+    failed = _failures(servers)
+    return UnitVerdict(Exit.GENERIC, failed) if failed else None
+
+
 def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
     """Return the monitor result for a systemd unit that only groups other units, based on the states of those units.
 
@@ -119,10 +150,10 @@ def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
     down = _down(parts)
     if not down:
         return UnitVerdict(Exit.OK)
-    failed = [f"{unit} has failed{_how(state)}" for unit, state in down.items() if state.active == "failed"]
+    failed = _failures(down)
     if any(state.is_running for state in parts.values()):
-        return UnitVerdict(Exit.GENERIC, ", ".join(failed) or f"not running: {', '.join(down)}")
-    return UnitVerdict(Exit.NOT_RUNNING, ", ".join(failed))
+        return UnitVerdict(Exit.GENERIC, failed or f"not running: {', '.join(down)}")
+    return UnitVerdict(Exit.NOT_RUNNING, failed)
 
 
 def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
@@ -130,7 +161,7 @@ def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
 
     Return None while any of them is still starting.
     """
-    if any(state.has_job or state.is_changing for state in parts.values()):
+    if any(started(state, "") is None for state in parts.values()):
         return None
     reasons = [f"{unit}: {_why_not_started(state, '')}" for unit, state in _down(parts).items()]
     return UnitVerdict(Exit.GENERIC if reasons else Exit.OK, "; ".join(reasons))
@@ -159,6 +190,10 @@ def _down(parts: Mapping[str, UnitState]) -> dict[str, UnitState]:
 
 
 def _why_not_started(state: UnitState, job_result: str) -> str:
+    if state.is_restarting:
+        return "the unit has ended, and systemd is restarting it"
+    if state.load in ("masked", "not-found"):
+        return f"the unit is {'masked' if state.load == 'masked' else 'not installed'} on this node"
     if not state.is_condition_met:
         return "a condition or an assertion of the unit is not met on this node"
     if state.active == "failed":
@@ -166,6 +201,10 @@ def _why_not_started(state: UnitState, job_result: str) -> str:
     return _WHY_NOT_STARTED.get(job_result) or (
         "the unit started and then exited, so it cannot be monitored. For a oneshot service, set RemainAfterExit=yes"
     )
+
+
+def _failures(states: Mapping[str, UnitState]) -> str:
+    return ", ".join(f"{unit} has failed{_how(state)}" for unit, state in states.items() if state.active == "failed")
 
 
 def _how(state: UnitState) -> str:

@@ -75,9 +75,9 @@ def test_systemd_units(shell):
 
     shell(f"systemctl start all; crm -Fw configure primitive all systemd:all {MONITOR}")
     umbrella = Service(shell, "all", "systemctl show --value -p MainPID part")
-    assert umbrella.failures_after("kill -KILL $pid") == 0  # An adopted unit keeps its Restart= setting.
-    shell("crm -w resource restart all")
-    assert umbrella.failures_after("kill -KILL $pid") == 1
+    assert umbrella.failures_after("kill -KILL $pid") == 1  # An adopted unit keeps its Restart= setting.
+    assert umbrella.failures_after("systemctl restart part") == 1
+    assert umbrella.failures_after("kill -KILL $pid") == 2
 
 
 @needs_nginx

@@ -36,6 +36,20 @@ UNITS = {
     "ExecStart=/bin/sh -c 'echo Invalid command Lisssten; sleep 0.2; exit 3'\n",
     "slow.service": "[Service]\nType=notify\nExecStart=/bin/sleep infinity\n",
     "hidden.service": "",
+    "hollow.service": "[Unit]\nWants=hollow@-.service\n"
+    "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n",
+    "hollow@-.service": "",
+    "multi-user.target.d/hollow.conf": "[Unit]\nWants=hollow@-.service\n",
+    **dict.fromkeys(
+        ("pool.service", "cron.service", "logins.service"),
+        "[Service]\nKillMode=process\nExecStart=/bin/sh -c 'sleep infinity & exec sleep infinity'\n",
+    ),
+    "frozen.service": "[Service]\nSendSIGKILL=no\nTimeoutStopSec=1h\nRuntimeDirectory=frozen\n"
+    "ExecStart=/bin/sh -c 'trap \"\" TERM; touch /run/frozen/up; exec sleep infinity'\n",
+    **dict.fromkeys(("shop.target", "blog.target"), "[Unit]\nWants=cache.service time-sync.target\n"),
+    "cache.service": "[Service]\nExecStart=/bin/sleep infinity\n",
+    "upheld.target": "[Unit]\nUpholds=unclean.service\n",
+    "unclean.service": "[Service]\nExecStart=/bin/sh -c 'trap \"exit 143\" TERM; sleep infinity & wait'\n",
 }
 GROUP = """\
 property stonith-enabled=false
@@ -47,6 +61,7 @@ RUNNING = {"base": "base", "web": "web", "once": "once", "tick": "tick.timer", "
 BROKEN = {
     "missing": "there is no unit missing.service on this node",
     "hidden": "the unit is masked",
+    "hollow": "hollow@-.service: the unit is masked on this node",
     "fails": "the unit has failed (exit-code 3); its journal: Invalid command Lisssten",
     "again": "For a oneshot service, set RemainAfterExit=yes",
     "slow": "slow.service: start timed out",
@@ -157,6 +172,66 @@ def test_a_check_delays_the_start_and_restarts_a_unit_that_stays_broken(machine:
     wait_for("the unit is restarted", lambda: main_pid() not in (first, "0"))
     assert "its check fails: sh: exit code 1" in status(machine)
     machine.run("sh", "-c", "crm -w resource stop late; crm resource cleanup late")
+
+
+def sh(machine: Machine, line: str) -> str:
+    done = machine.run("sh", "-ec", line)
+    assert done.returncode == 0, f"{line}: {done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def pids(machine: Machine, unit: str) -> list[str]:
+    return machine.run("cat", f"/sys/fs/cgroup/system.slice/{unit}.service/cgroup.procs").stdout.split()
+
+
+def test_only_exempt_units_keep_their_processes(machine: Machine) -> None:
+    names = ("pool", "cron", "logins")
+    sh(machine, "systemctl start pool; systemctl stop pool")
+    (orphan,) = pids(machine, "pool")
+    machine.configure("".join(f"primitive {name} systemd:{name}\n" for name in names))
+    wait_for("the probe finds the orphan", lambda: "but processes remain in pool.service" in status(machine))
+    sh(machine, "crm_resource --wait; crm -w resource cleanup pool")
+    assert orphan not in pids(machine, "pool")
+    warnings = re.findall(r"a stop of (\w+) would end all", machine.run("crm", "cluster", "upgrade-check").stdout)
+    assert sorted(warnings) == ["logins", "pool"]
+    sh(machine, "crm -w resource param logins set keep_processes true; crm -w resource stop pool cron logins")
+    sh(machine, "crm -w resource refresh")
+    assert [len(pids(machine, name)) for name in names] == [0, 1, 2]
+    assert "Failed" not in status(machine)
+
+
+def test_a_frozen_server_is_killed_long_before_its_stop_timeout(machine: Machine) -> None:
+    check = "check_command='test -e /run/frozen/up' check_timeout=2"
+    machine.configure(f"primitive frozen systemd:frozen {check} op monitor interval=1s\n")
+    sh(machine, "crm_resource --wait")
+    (first,) = pids(machine, "frozen")
+    sh(machine, "rm /run/frozen/up")
+    wait_for("it is restarted", lambda: first not in pids(machine, "frozen") and is_active(machine, "frozen"))
+    sh(machine, "crm_resource --wait; crm resource meta frozen set target-role Stopped; systemctl kill -s KILL frozen")
+    sh(machine, "crm_resource --wait; crm -w resource cleanup frozen")
+
+
+def test_a_shared_unit_stops_with_its_last_user(machine: Machine) -> None:
+    for name in ("shop", "blog"):
+        sh(machine, f"crm -w configure primitive {name} systemd:{name}.target")
+    sh(machine, "crm -w resource stop shop")
+    assert is_active(machine, "cache")
+    sh(machine, "crm -w resource stop blog")
+    assert (is_active(machine, "cache"), "Failed" in status(machine)) == (False, False)
+
+
+def test_an_uncounted_restart_is_a_failure_unless_it_was_requested(machine: Machine) -> None:
+    def recorded_run() -> str:
+        return sh(machine, "cat /run/systemd/system/upheld.target.d/latest-runs")
+
+    sh(machine, "crm -w configure primitive upheld systemd:upheld.target op monitor interval=1s")
+    before = recorded_run()
+    sh(machine, "systemctl restart unclean")
+    wait_for("a monitor accepts the restart", lambda: recorded_run() != before)
+    assert "Failed" not in status(machine)
+    sh(machine, "systemctl kill -s KILL unclean")
+    wait_for("the crash is reported", lambda: "unclean.service has " in status(machine))
+    sh(machine, "crm -w resource stop upheld; crm -w resource cleanup upheld")
 
 
 def test_dbus_restart_causes_no_failure(machine: Machine) -> None:
