@@ -222,6 +222,7 @@ MEANINGS = {
     "upgrade.placement": "The installed version would start, stop or move a resource, or fence a node.",
     "upgrade.probe": "The installed agent would find a resource in another state.",
     "upgrade.start": "The next start of a resource would fail with the installed agent.",
+    "upgrade.systemd-stop": "The stop of a systemd resource would end more processes or units than in release 1.2.",
     "upgrade.unsupported": "A machine runs a release before 1.2, which cannot be upgraded directly.",
     "upgrade.user-access": "The installed version would restrict a user who has full access now.",
     "live.not-run": "No result of the checks that query the nodes is available.",

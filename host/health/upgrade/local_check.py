@@ -16,6 +16,7 @@ from host.health.upgrade.agents import about_agents, about_boot_addresses
 from host.health.upgrade.default_monitors import about_default_monitors
 from host.health.upgrade.on_nodes import NOT_RUN
 from host.health.upgrade.supported_releases import query_unsupported_releases
+from host.health.upgrade.systemd_units import about_systemd_units
 from host.health.upgrade.user_access import about_user_access
 from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
@@ -81,6 +82,7 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
         yield from about_user_access(document)
         yield from about_overlaps(document, lambda: cluster)
     yield from about_boot_addresses(document, node)
+    yield from about_systemd_units(cluster, node)
     yield from about_agents(document, cluster, node, deadline)
     yield from about_default_monitors(cluster, node, deadline)
 
