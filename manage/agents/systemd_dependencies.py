@@ -8,11 +8,15 @@ from pathlib import Path
 
 from lrmd.classes.agent_class import entries, read_text
 from lrmd.classes.systemd import SystemdClass, unit_name
+from lrmd.systemd.resource_units import is_needed_by_machine
 from lrmd.systemd.unit_states import NO_OP_PROGRAMS
 
 _LINKS = (".wants", ".requires", ".upholds")
 """The suffixes of the directories that contain symlinks to enabled units."""
 _PULLS = ("Wants", "Requires", "BindsTo", "Upholds", "Sockets")
+_FROM_BOOT = ("OnBootSec", "OnStartupSec")
+_TIMES = (*_FROM_BOOT, "OnActiveSec", "OnUnitActiveSec", "OnUnitInactiveSec", "OnCalendar")
+"""The settings of a timer. An empty value for one of them resets them all."""
 
 
 class UnitDependencies:
@@ -40,20 +44,25 @@ class UnitDependencies:
         return sorted({*self._setting_values(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
 
     def detached_services(self, name: str) -> list[str]:
-        """Return the services that keep running after the wrapper unit `name` is stopped.
+        """Return the services that keep running after the umbrella unit `name` is stopped, because they start at boot.
 
-        A wrapper unit runs no program of its own and only pulls in other services. For any other unit, the result is
+        An umbrella unit runs no program of its own and only pulls in other services. For any other unit, the result is
         empty.
         """
         unit = self.canonical_name(name)
         programs = self._setting_values(unit, "ExecStart")
-        if not programs or any(program not in NO_OP_PROGRAMS for program in programs):
+        if not unit.endswith(".target") and (not programs or any(each not in NO_OP_PROGRAMS for each in programs)):
             return []
         return [
             short_unit_name(each)
             for each in self.pulls(unit)
             if each.endswith(".service") and unit not in self._setting_values(each, "PartOf", "BindsTo")
+            if any(is_needed_by_machine(place.stem) for place in self._links.get(each, ()))
         ]
+
+    def boot_triggers(self, name: str) -> list[str]:
+        """Return the settings of a timer that count from the boot."""
+        return [each for each in _FROM_BOOT if self._setting_values(self.canonical_name(name), each)]
 
     def ordered_before(self, unit: str) -> list[str]:
         """Return the units that list this unit in `Before=`."""
@@ -86,6 +95,8 @@ class UnitDependencies:
         found: dict[str, list[str]] = {}
         for path in (*([own] if own else []), *self.drop_ins(unit)):
             for key, value in settings_in(path):
+                if key in _TIMES and not value:
+                    found |= {each: [] for each in _TIMES}
                 found[key] = [*found.get(key, ()), *value.split()] if value else []
         return found
 

@@ -122,6 +122,9 @@ def _check_agent(
         is_elsewhere = in_bundle or (standard in standards() and standard != "stonith" and remote_nodes(copy.document))
         return as_warnings(missing) if is_elsewhere else missing
     reports = [] if in_bundle else units.warnings_for(element.get("id", ""), standard, kind)
+    if kind.endswith(".timer") and not in_bundle:
+        is_new = not configuration_in(copy.base).xpath("resources//*[@type=$kind]", kind=kind)
+        reports += units.check_timer(element.get("id", ""), standard, kind, is_new=is_new)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
         reports += short_timeouts(element, metadata) if timeouts else []

@@ -1,4 +1,4 @@
-"""Warn if systemd would block a resource's service or hide its failure."""
+"""Report if systemd would block a resource's service, hide its failure or run its job too often."""
 
 from __future__ import annotations
 
@@ -46,6 +46,16 @@ class UnitsCheck:
             return []
         return [Report(code, "warning", text, "primitive", identifier) for code, text in found]
 
+    def check_timer(self, identifier: str, standard: str, kind: str, *, is_new: bool) -> list[Report]:
+        """Reject a new resource whose timer counts from the boot. An existing resource gets a warning."""
+        if standard not in ("systemd", "service") or not (settings := self._dependencies.boot_triggers(kind)):
+            return []
+        text = (
+            f"{kind} has {settings[0]}=, so its job would run again at every start and failover of the resource. "
+            f"Use OnCalendar= instead: on every node, run 'systemctl edit --full {shlex.quote(kind)}'"
+        )
+        return [Report("agent.boot-timer", "error" if is_new else "warning", text, "primitive", identifier)]
+
     def _check_masked(self, script: str) -> Iterator[tuple[str, str]]:
         unit = short_unit_name(unit_of(script))
         if not LsbClass({}, INHERITED).redirects_to_systemd(script):
@@ -74,7 +84,7 @@ class UnitsCheck:
             )
         if others := dependencies.detached_services(name):
             text = (
-                f"{name} is a wrapper unit without processes, so a failure goes unnoticed. Use "
-                f"{', '.join(others)} as the resource instead"
+                f"{name} does not stop or monitor the units that also start at boot: {', '.join(others)}. To include "
+                f"them in the resource, run 'systemctl disable {shlex.join(others)}' on every node"
             )
             yield "agent.nothing", text

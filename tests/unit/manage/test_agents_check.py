@@ -112,7 +112,9 @@ def test_misspelt_provider_and_unsupported_class_are_errors() -> None:
     assert "the class 'upstart' is not supported" in standard
 
 
-def test_a_wrapper_unit_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_umbrella_unit_whose_member_starts_at_boot_is_warned_of(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """As Debian's PostgreSQL: a generator ties each database to postgresql.service, which runs nothing."""
     own, generated = tmp_path / "system", tmp_path / "generator"
     monkeypatch.setenv("SYSTEMD_UNIT_PATH", f"{own}:{generated}")
@@ -123,9 +125,11 @@ def test_a_wrapper_unit_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyP
     (generated / "db.service.wants/db@main.service").symlink_to(own / "db@.service")
     timely = "op stop timeout=100s"
     assert sentences(f"primitive a systemd:db@main {timely}") == []
+    assert sentences(f"primitive b systemd:db {timely}") == []
+    (own / "multi-user.target.wants/db@main.service").symlink_to(own / "db@.service")
     assert sentences(f"primitive b systemd:db {timely}") == [
-        "warning: primitive 'b': db is a wrapper unit without processes, so a failure goes unnoticed. "
-        "Use db@main as the resource instead",
+        "warning: primitive 'b': db does not stop or monitor the units that also start at boot: db@main. "
+        "To include them in the resource, run 'systemctl disable db@main' on every node",
     ]
     (own / "db@.service").write_text("[Unit]\nPartOf=db.service\n[Service]\nExecStart=/usr/bin/db %i\n")
     assert sentences(f"primitive b systemd:db {timely}") == []
@@ -147,6 +151,21 @@ def test_an_alias_that_needs_an_enabled_unit_is_warned_of(tmp_path: Path, monkey
     with_units(tmp_path, monkeypatch, {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"})
     (found,) = sentences("primitive a systemd:www")
     assert "only while web is enabled. Use the agent systemd:web instead" in found
+
+
+@pytest.mark.parametrize("setting", ["OnBootSec", "OnStartupSec"])
+def test_a_new_timer_that_counts_from_the_boot_is_rejected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, setting: str
+) -> None:
+    with_units(tmp_path, monkeypatch, {"daily.timer": f"[Timer]\n{setting}=1min\nOnUnitActiveSec=1d\n"})
+    (found,) = sentences("primitive a systemd:daily.timer")
+    assert found.startswith(f"error: primitive 'a': daily.timer has {setting}=")
+    assert "OnCalendar=" in found
+    copy = WorkingCopy.from_bytes(EMPTY.encode())
+    copy.enter("primitive a systemd:daily.timer")
+    assert [each.severity for each in check_agents(WorkingCopy(copy.cib), None, whole=True)] == ["warning"]
+    with_units(tmp_path, monkeypatch, {"daily.timer.d/override.conf": "[Timer]\nOnCalendar=\nOnCalendar=daily\n"})
+    assert sentences("primitive a systemd:daily.timer") == []
 
 
 def test_an_enabled_unit_causes_no_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
