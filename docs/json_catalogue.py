@@ -147,6 +147,7 @@ _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (
     ("ra classes", ra.AgentClasses, ""),
     ("ra info", AgentMetadata, ""),
     ("ra test", agent_commands.AgentChecks, ""),
+    ("resource accept-differences", resource_files.FileDifferences, ""),
     ("resource copy-files", resource_files.CopiedFiles, ""),
     ("resource diff-files", resource_files.FileDifferences, ""),
     ("resource files", resource_files.FileListing, ""),

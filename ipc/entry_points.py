@@ -32,6 +32,8 @@ POSTGRESQL_INSPECTION = "crmsh.tools.postgresql_inspection"
 POSTGRESQL_PREFLIGHT = "crmsh.tools.postgresql_preflight"
 CARRIER_INSPECTION = "ocf.lib.carriers"
 FILE_INSPECTION = "crmsh.tools.service_files"
+MACHINE_INSPECTION = "crmsh.tools.machine_inspection"
+UNIT_INSPECTION = "crmsh.tools.unit_inspection"
 SBD_INSPECTION = "crmsh.tools.sbd_inspection"
 REMOTE_INSPECTION = "crmsh.tools.remote_inspection"
 

@@ -9,6 +9,8 @@ from cib.catalogue.option_definition import Setting, by_name, without_effect
 
 FILES = "files"
 EXCLUDE_FILES = "exclude-files"
+DISPOSABLE_DATA = "disposable-data"
+REPLICATED_DATA = "replicated-data"
 
 RESOURCE_META = (
     Setting("allow-migrate", "boolean", "false", "Moves the resource by live migration, if its agent supports that"),
@@ -37,6 +39,13 @@ RESOURCE_META = (
     without_effect(
         Setting("description", "string", "", "Holds a free-text comment"),
         "to show a description in the status, put description=TEXT before `params` and `meta`",
+    ),
+    Setting(
+        DISPOSABLE_DATA,
+        "string",
+        "",
+        "Lists the local directories whose content the service can lose in a failover",
+        "This Pacekeeper extension takes paths or patterns that are separated by spaces. See 'crm resource files'.",
     ),
     Setting(
         EXCLUDE_FILES,
@@ -102,6 +111,13 @@ RESOURCE_META = (
     Setting("remote-connect-timeout", "duration", "60s", "Sets the timeout for connecting to the guest node"),
     Setting("remote-node", "string", "", "Names the guest node that runs inside this resource"),
     Setting("remote-port", "port", "3121", "Sets the TCP port for connecting to the guest node"),
+    Setting(
+        REPLICATED_DATA,
+        "string",
+        "",
+        "Lists the local directories that the service or another tool replicates to the other nodes",
+        "This Pacekeeper extension takes paths or patterns that are separated by spaces. See 'crm resource files'.",
+    ),
     Setting(
         "requires",
         "select",

@@ -39,6 +39,7 @@ DELAY = "#delay:"
 UTILIZATION = "#utilization:"
 """The name prefix of a transient utilization attribute everywhere but in the CIB, which has a separate set for them."""
 NOT_READY = "not-ready"
+"""The transient attribute that lists the top-level resources for which the health check found an obstacle."""
 
 
 def attribute_id(set_id: str, name: str) -> str:

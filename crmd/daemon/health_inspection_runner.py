@@ -1,4 +1,7 @@
-"""Runs the read-only programs with which health checks and drills inspect a member or a remote node."""
+"""Runs the programs with which health checks and drills inspect a member or a remote node.
+
+They change nothing, except that `machine` records what it has seen.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,8 @@ PROGRAMS = {
     "postgresql": entry_points.POSTGRESQL_INSPECTION,
     "postgresql-preflight": entry_points.POSTGRESQL_PREFLIGHT,
     "service-files": entry_points.FILE_INSPECTION,
+    "machine": entry_points.MACHINE_INSPECTION,
+    "units": entry_points.UNIT_INSPECTION,
     "sbd": entry_points.SBD_INSPECTION,
     "carrier": entry_points.CARRIER_INSPECTION,
     "relay": entry_points.REMOTE_INSPECTION,

@@ -17,7 +17,7 @@ from host.health.failover.dependencies import primitives_of
 from host.health.failover.local_checks import check_local_node
 from host.health.failover.node_facts import Scope
 from host.health.service_files.examination import Examiner
-from host.health.service_files.items import DATABASE, Item, Question
+from host.health.service_files.items import Item, Question
 from host.health.service_files.path_rules import token_pattern
 from host.joining.messages import Finding, Machine
 from ipc.files.node_directories import NodeDirectories
@@ -116,9 +116,7 @@ def _paths(examiner: Examiner, item: Item) -> list[str]:
     examined = examiner.examine(item)
     if examined.not_checked:
         raise OSError(examined.not_checked)
-    # A database holds data, except for lookup tables such as Postfix's.
-    skipped = ("network filesystem",) if item.name.startswith("/etc/") else ("network filesystem", DATABASE)
-    return [os.fsdecode(path) for path, state in examined.states.items() if not state.value.startswith(skipped)]
+    return [os.fsdecode(path) for path, state in examined.states.items() if state.value != "network filesystem"]
 
 
 def _is_local(examiner: Examiner, item: Item) -> bool:

@@ -79,8 +79,8 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes, *, is_
     found += FencingReadiness(document, nodes.failover, test).findings(status.fencing, addresses_of)
     found += about_power_off_times(document, has_arbiter=bool(evidence.arbiter))
     is_sbd_broken = any(each.level == WRONG and each.code.startswith("fencing.sbd-") for each in found)
-    files = examine_nodes(document, nodes.failover)
-    observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, is_sbd_broken, is_for_root, files)
+    setups = examine_nodes(document, nodes.failover, int(time.time()))
+    observed = Observed(nodes.failover, evidence, test, nodes.cannot_rejoin, is_sbd_broken, is_for_root, setups)
     failover = assess_failover(document, status.services, observed, int(time.time()))
     return LiveResults([*found, *about_failover(failover)], failover, replication)
 

@@ -9,12 +9,10 @@ from cib.typed_views.transient_node_attributes import transient_values
 from cib.values.attribute_names import NOT_READY
 from manage.actions.nodes import change_attribute
 from manage.cib_backend import Backend
-from manage.status.failover_readiness import FOUND_ON_NODES, ServiceFailover
+from manage.status.failover_readiness import FOUND_ON_NODES, LOCAL_DATA, UNREADY_ACTIVE, ServiceFailover
 from manage.status.model import ClusterStatus
 
-UNREADY_ACTIVE = "unready-active"
-"""The kind of reason for a service that runs on a node that was not ready for it."""
-_OBSTACLES = FOUND_ON_NODES - {"data"}
+_OBSTACLES = FOUND_ON_NODES - {LOCAL_DATA}
 """Local data is an obstacle on every other node alike, so it cannot rank them."""
 
 

@@ -158,11 +158,22 @@ def _ask(member: str) -> Iterator[Starts | FencingChecked]:
     try:
         with Client.connect() as client:
             yield client.check_fencing(member, last=True)
-            account = decode_incidents(client.incidents(member, ONLY_STARTS))
+            yield from _starts(client, member)
     except ClientError:
         return
+
+
+def _starts(client: Client, member: str) -> Iterator[Starts]:
+    account = decode_incidents(client.incidents(member, ONLY_STARTS))
     if isinstance(account, NodeIncidents) and account.starts is not None:
         yield account.starts
+
+
+def recorded_starts(member: str) -> list[Timed]:
+    """Return the past operations that a member has recorded, or nothing if it does not answer."""
+    with suppress(ClientError), Client.connect() as client:
+        return [one for each in _starts(client, member) for one in each.operations]
+    return []
 
 
 def with_ha_cf(evidence: Evidence) -> Evidence:

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from cib.values.attribute_names import base_name
 from manage.effects.prediction import PredictedEffects
-from manage.status.failover_readiness import ServiceFailover, start_risks
+from manage.status.failover_readiness import CERTAIN, ServiceFailover, start_risks
 from manage.status.replication_status import ReplicaStatus
 from pengine.status.cluster import read_cluster
 from pengine.working_set.cluster_model import Node
@@ -48,7 +48,7 @@ def handover_risks(
 ) -> HandoverRisks:
     """Return the risks of a change, given the readiness of the services and the state of their replicas."""
     starts = planned_starts(effects)
-    failing = [remedy.after(text) for text, remedy in start_risks(services, starts, only_certain=True)]
+    failing = [remedy.after(text) for text, remedy in start_risks(services, starts, CERTAIN)]
     doubtful = () if failing else (remedy.after(text) for text, remedy in start_risks(services, starts))
     return HandoverRisks((*failing, *_stale_promotions(effects, replicas), *_last_node(effects)), tuple(doubtful))
 

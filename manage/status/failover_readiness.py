@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Literal
 
 from msgspec import Struct
@@ -14,10 +14,20 @@ FAILOVER_STATES: tuple[FailoverState, ...] = ("ready", "not-checked", "blocked",
 Effect = Literal["blocks", "warns", "not-checked"]
 DIFFERENCE = "difference"
 """The kind of reason for a file or package that differs from the active node's. The service may work despite it."""
+LOCAL_DATA = "data"
+"""The kind of reason for data that a failover would leave behind."""
+UNREADY_ACTIVE = "unready-active"
+"""The kind of reason for an active node that lacks something which the service had on its earlier node."""
+DataPlace = Literal["shared", "replicated", "disposable", "empty", "local"]
+"""Where a service's data is. `empty` and `local` are undeclared, and only `local` has anything to lose."""
 FOUND_ON_NODES = frozenset(
     {"agent", "program", "unit", "device", "interface", "file", "configuration", "certificate", "permission", "user"}
-    | {"port", "secret", DIFFERENCE}
+    | {"port", "secret", "credential", DIFFERENCE, LOCAL_DATA}
 )
+CERTAIN = FOUND_ON_NODES - {DIFFERENCE}
+"""The kinds of reason for which a planned move is refused. Differences are normal during an update."""
+NOT_COMPARED = "files"
+_RISKS = FOUND_ON_NODES | {NOT_COMPARED}
 _REASONS_MAX = 4
 
 
@@ -56,25 +66,34 @@ class ServiceFailover(Struct, frozen=True):
 
 
 def start_risks(
-    services: Iterable[ServiceFailover], starts: Iterable[tuple[str, str]], *, only_certain: bool = False
+    services: Iterable[ServiceFailover], starts: Iterable[tuple[str, str]], kinds: Collection[str] = _RISKS
 ) -> Iterator[tuple[str, Remedy]]:
     """Yield a warning and advice for each service that would start on a node that is not ready for it.
 
-    `starts` are pairs of a primitive and a node. The obstacles that the scheduler itself knows are omitted. With
-    `only_certain`, so are the differences between the nodes, which are normal during an update.
+    `starts` are pairs of a primitive and a node. The obstacles that the scheduler itself knows are omitted.
     """
-    kinds = FOUND_ON_NODES - {DIFFERENCE} if only_certain else FOUND_ON_NODES
     planned = set(starts)
     for service in services:
         by_node: dict[str, list[FailoverReason]] = {}
         for reason in service.reasons:
-            if reason.effect == "blocks" and reason.kind in kinds:
+            if reason.kind in kinds and (reason.effect == "blocks" or reason.kind == NOT_COMPARED):
                 for node in (each for each in reason.nodes if (reason.resource, each) in planned):
                     by_node.setdefault(node, []).append(reason)
         for node, reasons in by_node.items():
             planned -= {(each.resource, node) for each in reasons}  # Colocated services have the same reasons.
-            texts = list(dict.fromkeys(each.text for each in reasons))
-            verb = "may fail" if all(each.kind == DIFFERENCE for each in reasons) else "is expected to fail"
-            commands = (each.remedy for each in reasons if each.remedy and each.remedy.action)
-            remedy = next(commands, None) or reasons[0].remedy or advise("Show the details", "crm cluster health")
-            yield f"{service.service} {verb} on {node}: {'; '.join(texts[:_REASONS_MAX])}", remedy
+            if lost := [each for each in reasons if each.kind == LOCAL_DATA]:
+                yield _risk(f"{service.service} would start on {node} without its data", lost)
+            if others := [each for each in reasons if each.kind != LOCAL_DATA]:
+                verb = (
+                    "may fail"
+                    if all(each.kind in (DIFFERENCE, NOT_COMPARED) for each in others)
+                    else "is expected to fail"
+                )
+                yield _risk(f"{service.service} {verb} on {node}", others)
+
+
+def _risk(summary: str, reasons: Sequence[FailoverReason]) -> tuple[str, Remedy]:
+    texts = list(dict.fromkeys(each.text for each in reasons))
+    commands = (each.remedy for each in reasons if each.remedy and each.remedy.action)
+    remedy = next(commands, None) or reasons[0].remedy or advise("Show the details", "crm cluster health")
+    return f"{summary}: {'; '.join(texts[:_REASONS_MAX])}", remedy

@@ -33,6 +33,11 @@ def unit_names(text: str) -> list[str]:
     return text.replace(",", " ").split()
 
 
+def split_paths(text: str) -> list[str]:
+    """Split a list of paths, such as the meta attribute `files`, at spaces and commas. A backslash escapes a space."""
+    return [each.replace("\\ ", " ") for each in re.findall(r"(?:\\ |[^\s,])+", text)]
+
+
 def _parses(parse: Callable[[str], object]) -> Callable[[str], bool]:
     def accepts(text: str) -> bool:
         try:

@@ -32,7 +32,7 @@ _ON_MACHINES = {
     "maintenance": "action",
     "ra": "test",
     "remote": "certificate copy delete enable password trust",
-    "resource": "copy-files reload",
+    "resource": "accept-differences copy-files reload",
     "sbd": "configure device purge",
 }
 """The commands of each level that change files, control services or run agents."""
@@ -60,7 +60,10 @@ def runs_on_copy(level: str, command: Command, arguments: list[str]) -> bool:
     """Whether --dry-run runs a command on a copy of the CIB."""
     if (level, command.name) == ("script", "json"):
         return '"run"' in arguments[0]
-    if (level, command.name) == ("resource", "copy-files"):  # Its preview is about files, not the CIB.
+    if level == "resource" and command.name in (
+        "copy-files",
+        "accept-differences",
+    ):  # The preview is about files, not the CIB.
         return False
     return command.changes or (command.name in _WRITING.get(level, "").split() and arguments[1:2] != ["show"])
 

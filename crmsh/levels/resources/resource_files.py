@@ -1,8 +1,10 @@
-"""`crm resource files`, `diff-files` and `copy-files`."""
+"""`crm resource files`, `diff-files`, `copy-files` and `accept-differences`."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import os
+import shlex
+from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
@@ -11,19 +13,21 @@ from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, with_confirmation_flags
-from host.health.service_files.comparison import ResourceFiles, files_in_use, inspect_files
+from host.health.not_ready_attribute import mark_ready
+from host.health.service_files.comparison import ResourceFiles, accept_differences, files_in_use, inspect_files
 from host.health.service_files.copying import CopyPlan, copy_files, plan_copy
-from host.health.service_files.differences import Change, Difference, summarised
+from host.health.service_files.differences import Aspect, Change, Difference, summarised
 from host.health.service_files.items import Examined, Item, Kind
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from lrmd.execution_outcome import printable
 from manage.drill.forecast_output import columns
 from manage.status.background_health_results import expire_report
+from manage.status.failover_readiness import DataPlace
 
 _COMPARED: dict[Kind, str] = {
     "directory": "owner and mode",
-    "data": "owner, mode and free space (data)",
+    "data": "owner, mode and free space",
     "runtime": "existence",
     "package": "package version",
     "library": "package is installed",
@@ -33,6 +37,19 @@ _COMPARED: dict[Kind, str] = {
     "sysctl": "kernel setting",
     "disk": "filesystem UUID",
 }
+_PLACES: dict[DataPlace, str] = {
+    "shared": "on shared storage",
+    "replicated": "declared as replicated",
+    "disposable": "declared as disposable",
+    "empty": "no data yet",
+    "local": "LEFT BEHIND",
+}
+_CHOICES = """\
+To keep the data, put it on shared storage, or replicate it with DRBD: see 'crm help manual applications'.
+Otherwise, list each path in one of these meta attributes of {}:
+  disposable-data  The service can lose the content.
+  replicated-data  The service or another tool replicates the content.
+  files            The service only reads the content, so compare and copy it."""
 _ACTIONS = {"missing": "create", "differs": "replace", "permissions": "set the owner and mode of", "extra": "remove"}
 
 
@@ -50,6 +67,10 @@ class FileListing(Struct, frozen=True):
 
     source: str
     items: list[ListedFile]
+    data: dict[str, DataPlace]
+    """The paths to which the resource writes its data. A failover leaves the `local` ones behind."""
+    skipped: list[str]
+    """The directories inside the listed ones that are neither compared nor copied."""
 
 
 class FileDifference(Struct, frozen=True):
@@ -57,7 +78,7 @@ class FileDifference(Struct, frozen=True):
 
     node: str
     name: str
-    kind: Kind
+    kind: Aspect
     change: Change
     text: str
 
@@ -93,14 +114,22 @@ def list_files(session: ShellSession, arguments: list[str]) -> None:
     ]
     rows = [(item.name, _compared(item, each)) for item, each in shown.items()]
     table = "\n".join(columns([(f"on {files.source}", "compared"), *rows])) if rows else f"'{name}' has no known files"
-    session.report(FileListing(files.source, items), table)
+    data = [(printable(path), _PLACES[place]) for path, place in sorted(files.data.items())]
+    parts = [table, "\n".join(columns([("data", "in a failover"), *data])) if data else ""]
+    parts.append("\n".join(f"skipped: {each}" for each in _skipped(files)))
+    parts.append(_CHOICES.format(files.service) if "local" in files.data.values() else "")
+    session.report(FileListing(files.source, items, files.data, _skipped(files)), "\n\n".join(filter(None, parts)))
+
+
+def _skipped(files: ResourceFiles) -> list[str]:
+    return sorted({printable(os.fsdecode(path)) for each in files.items.values() for path in each.skipped})
 
 
 def _compared(item: Item, examined: Examined) -> str:
     if examined.not_checked:
         return f"nothing, because {printable(examined.not_checked)}"
     count = len(examined.states) - 1
-    return _COMPARED.get(item.kind) or "content, owner and mode" + (f" ({count} entries)" if count > 1 else "")
+    return _COMPARED.get(item.kind) or "content and permissions" + (f" ({count} entries)" if count > 1 else "")
 
 
 def diff_files(session: ShellSession, arguments: list[str]) -> None:
@@ -109,18 +138,58 @@ def diff_files(session: ShellSession, arguments: list[str]) -> None:
     files = _inspect(session, name, nodes or None, source)
     lines = []
     for node, found in files.differences.items():
-        lines += [f"{node}: {_text(each)}" for each in summarised(found)] or [f"{node}: no differences"]
+        lines += [f"{node}: {_text(node, each)}" for each in summarised(found)] or [f"{node}: no differences"]
     every = [each for node, found in files.differences.items() for each in _documents(node, found)]
     session.report(FileDifferences(files.source, every, list(files.unreached)), "\n".join(lines))
     _require_nodes(files, name)
-    advice = [f"  To ignore a path, add it to the meta attribute exclude-files of {name}."]
-    if any(each.can_copy for found in files.differences.values() for each in found):
-        copy = f"  To copy the files from {files.source}, run 'crm resource copy-files {name}'."
-        advice.insert(0, copy if files.is_only_server else f"  {_choose_source(name)}.")
-    if differing := dict.fromkeys(each.node for each in every if each.change != "not-checked"):
-        raise CommandError(f"the setup of '{name}' on {', '.join(differing)} differs from {files.source}", (*advice,))
-    if every:
-        raise CommandError(f"some files of '{name}' were not compared", (*advice,))
+    relevant = [(node, each) for node, found in files.differences.items() for each in found if not each.is_harmless]
+    advice = tuple(f"  {each}." for each in _advice(files, name, relevant))
+    if differing := dict.fromkeys(node for node, each in relevant if each.change != "not-checked"):
+        raise CommandError(f"the setup of '{name}' on {', '.join(differing)} differs from {files.source}", advice)
+    if relevant:
+        raise CommandError(f"some files of '{name}' were not compared", advice)
+
+
+def _advice(files: ResourceFiles, name: str, relevant: Sequence[tuple[str, Difference]]) -> Iterator[str]:
+    """Yield the ways to end the differences. None of them overwrites the only newer version of a file unawares."""
+    copy = f"crm resource copy-files {shlex.quote(name)}"
+    inherited = sorted({node for node, each in relevant if each.is_inherited})
+    if files.unready and files.unready != files.source:
+        yield f"{name} runs on {files.unready}, which was not ready for it, so {files.source} is the reference"
+    if len(inherited) == 1:
+        yield f"{inherited[0]} has changes from before the failover. To copy them, run '{copy} --from {inherited[0]}'"
+    elif any(each.can_copy for _, each in relevant):
+        is_newer = any(each.newer_at and each.change == "differs" for _, each in relevant)
+        if files.is_only_server and not is_newer and not inherited:
+            yield f"To copy the files from {files.source}, run '{copy}'"
+        else:
+            yield _choose_source(name)
+    if any(each.change != "not-checked" for _, each in relevant):
+        yield f"If the differences are deliberate, run 'crm resource accept-differences {shlex.quote(name)}'"
+    yield f"To ignore a path for good, add it to the meta attribute exclude-files of {name}"
+
+
+def accept_resource_differences(session: ShellSession, arguments: list[str]) -> None:
+    """Record that the present differences between the nodes are deliberate."""
+    given = parse_options("accept-differences RSC [NODE…]", arguments)
+    name, nodes = given.words[0], given.words[1:]
+    files = _inspect(session, name, nodes or None, "", with_accepted=True)
+    if not (files.unready and files.unready == files.source and not nodes):  # No node is left to compare with.
+        _require_nodes(files, name)
+    accepted = []
+    for node, every in files.differences.items():
+        found = [each for each in every if each.change != "not-checked" and not each.is_harmless]
+        accepted += _documents(node, found)
+        for each in summarised(found):
+            session.out(f"{node}: {_text(node, each)}")
+    if not session.dry_run:
+        for node in files.differences:
+            accept_differences(session.backend, files, node)
+        for node in {*files.differences, files.unready} - {""}:
+            mark_ready(session.backend, node, files.service)
+        expire_report(session.backend.client())
+        session.info(f"accepted the present setup of '{name}' on {', '.join(files.differences) or files.source}")
+    session.report(FileDifferences(files.source, accepted, list(files.unreached)))
 
 
 def _choose_source(name: str) -> str:
@@ -135,7 +204,10 @@ def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
     if files.source not in voters(session.backend.parsed()):
         text = f"files are not copied from the remote or guest node {files.source}. Select a member with --from NODE"
         raise CommandError(text)
-    if not (source or files.is_only_server):
+    if not source and (objection := _objection_to_active_node(files)):
+        text = f"nothing was copied, because {objection}"
+        raise CommandError(f"{text}. {_choose_source(name)}", rc=exit_codes.USAGE)
+    if not (source or files.is_only_server or files.unready):
         text = f"nothing was copied, because '{name}' does not run completely on exactly one node"
         raise CommandError(f"{text}. {_choose_source(name)}", rc=exit_codes.USAGE)
     if files.lacks and not session.force:
@@ -144,7 +216,9 @@ def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
     plans = {node: _plan(session, name, node, found) for node, found in files.differences.items()}
     for node, plan in plans.items():
         for each in summarised(plan.changes):
-            session.out(f"{node}: {_ACTIONS[each.change]} {printable(each.name)}{_newer(each)}")
+            session.out(f"{node}: {_ACTIONS[each.change]} {printable(each.name)}{_newer(node, each)}")
+    for each in _skipped(files) if any(plan.changes for plan in plans.values()) else ():
+        session.info(f"{each} is not copied: see 'crm resource files {shlex.quote(name)}'")
     session.out_stream.flush()
     result = CopiedFiles(
         files.source,
@@ -157,25 +231,39 @@ def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
         if not session.confirm(f"Copy these files from {files.source}?", default=True):
             raise CommandError("nothing was copied")
         for node, plan in plans.items():
-            _copy(session, name, node, plan.changes, result)
+            if _copy(session, name, node, plan.changes, result) and not plan.remaining and name == files.service:
+                mark_ready(session.backend, node, files.service)
         expire_report(session.backend.client())
     elif not (result.changes or result.remaining or files.unreached) and plans:
         session.info(f"the files of '{name}' are already equal on {', '.join((files.source, *plans))}")
     session.report(result)
     for node, plan in plans.items():
         for each in summarised(plan.remaining):
-            session.warning(f"{node}: {_text(each)}")
+            session.warning(f"{node}: {_text(node, each)}")
     _require_nodes(files, name)
     unexamined = (each.node for each in result.remaining if (each.kind, each.change) == ("content", "not-checked"))
     if skipped := dict.fromkeys(unexamined):
         text = f"nothing was copied to {', '.join(skipped)}, because some files were not compared"
         raise CommandError(f"{text}. Copy those with another tool, and add them to the meta attribute exclude-files")
-    if differing := dict.fromkeys(each.node for each in result.remaining if each.change != "not-checked"):
+    # The machines may differ in ways that the service does not notice, which must not fail a deployment.
+    own = [(node, each) for node, plan in plans.items() for each in plan.remaining if each.aspect is None]
+    if differing := dict.fromkeys(node for node, each in own if each.change != "not-checked"):
         text = f"a copy cannot end these differences on {', '.join(differing)}. Correct them, and repeat the command"
         raise CommandError(text)
 
 
+def _objection_to_active_node(files: ResourceFiles) -> str:
+    """Return why the active node's files may be outdated although the service runs there, or ""."""
+    copied = [(node, each) for node, found in files.differences.items() for each in found if each.can_copy]
+    if files.unready and copied:
+        return f"{files.unready} was not ready for the service when it took over"
+    if inherited := next(((node, each) for node, each in copied if each.is_inherited), None):
+        return f"{inherited[0]} has a newer {printable(inherited[1].name)} from before the failover"
+    return ""
+
+
 def _plan(session: ShellSession, name: str, node: str, found: Sequence[Difference]) -> CopyPlan:
+    found = [each for each in found if each.can_copy or not each.is_harmless]
     plan = plan_copy(found)
     try:
         return plan_copy(found, files_in_use(session.backend, name, node)) if plan.changes else plan
@@ -183,7 +271,8 @@ def _plan(session: ShellSession, name: str, node: str, found: Sequence[Differenc
         raise CommandError(error.text, error.details, error.rc) from None
 
 
-def _copy(session: ShellSession, name: str, node: str, changes: Sequence[Difference], result: CopiedFiles) -> None:
+def _copy(session: ShellSession, name: str, node: str, changes: Sequence[Difference], result: CopiedFiles) -> bool:
+    """Copy the files to one node, and return whether that succeeded."""
     try:
         if changes and (backup := copy_files(name, result.source, node, changes)):
             result.backups[node] = backup
@@ -192,6 +281,8 @@ def _copy(session: ShellSession, name: str, node: str, changes: Sequence[Differe
             session.info(f"copied the files from {result.source} to {node}")
     except Failure as error:
         session.error(error.text)
+        return False
+    return True
 
 
 def _parse(usage: str, arguments: list[str]) -> tuple[str, list[str], str]:
@@ -200,9 +291,11 @@ def _parse(usage: str, arguments: list[str]) -> tuple[str, list[str], str]:
     return given.words[0], given.words[1:], given.get("--from")
 
 
-def _inspect(session: ShellSession, name: str, nodes: Sequence[str] | None, source: str) -> ResourceFiles:
+def _inspect(
+    session: ShellSession, name: str, nodes: Sequence[str] | None, source: str, *, with_accepted: bool = False
+) -> ResourceFiles:
     try:
-        return inspect_files(session.backend, name, nodes, source)
+        return inspect_files(session.backend, name, nodes, source, with_accepted=with_accepted)
     except ClientError as error:
         raise CommandError(error.text, error.details, error.rc) from None
 
@@ -216,12 +309,15 @@ def _require_nodes(files: ResourceFiles, name: str) -> None:
 
 
 def _documents(node: str, found: Sequence[Difference]) -> list[FileDifference]:
-    return [FileDifference(node, printable(each.name), each.item.kind, each.change, _text(each)) for each in found]
+    return [
+        FileDifference(node, printable(each.name), each.aspect or each.item.kind, each.change, _text(node, each))
+        for each in found
+    ]
 
 
-def _text(difference: Difference) -> str:
-    return printable(difference.text) + _newer(difference)
+def _text(node: str, difference: Difference) -> str:
+    return printable(difference.text) + _newer(node, difference)
 
 
-def _newer(difference: Difference) -> str:
-    return " (modified more recently on this node)" if difference.is_newer else ""
+def _newer(node: str, difference: Difference) -> str:
+    return f" (newer on {node})" if difference.newer_at and difference.change == "differs" else ""

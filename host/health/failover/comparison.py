@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Unmet
-from host.health.service_files.differences import compare, file_with_fixed_address, summarised
-from host.health.service_files.items import NodeStates
+from host.health.service_files.differences import Difference, file_with_fixed_address, summarised
+from host.health.service_files.setups import Setups
 from ipc.text.formatting import abbreviated
 from lrmd.execution_outcome import printable
 from manage.common.suggested_fix import advise
-from manage.status.failover_readiness import DIFFERENCE, Effect, FailoverReason
+from manage.status.failover_readiness import (
+    DIFFERENCE,
+    LOCAL_DATA,
+    NOT_COMPARED,
+    UNREADY_ACTIVE,
+    Effect,
+    FailoverReason,
+)
 
 REMEDIES = {
     "agent": advise("Install the agent on that node"),
@@ -24,6 +31,7 @@ REMEDIES = {
     "permission": advise("Give the file the same owner and mode as on the active node"),
     "user": advise("Make sure that the user exists with the same UID on all nodes"),
     "port": advise("Stop that program, or move it to another port"),
+    "credential": advise("Encrypt the credential again on that node, and add its file to exclude-files"),
     "secret": advise("Copy the secret from a node that has it", "cibsecret sync"),
 }
 """The advice for each kind of problem that only the node inspection finds."""
@@ -36,9 +44,10 @@ _UNFINISHED = FailoverReason("not-checked", "inspection", "the node's checks did
 class NodeComparison:
     """Evaluates the facts of all nodes. With `shows_output`, reasons include the error messages of programs."""
 
-    def __init__(self, facts: Mapping[str, NodeFacts], files: NodeStates, *, shows_output: bool) -> None:
+    def __init__(self, facts: Mapping[str, NodeFacts], setups: Setups, *, shows_output: bool) -> None:
         self._facts, self._shows_output = facts, shows_output
-        self._files = files
+        self._setups = setups
+        self._compared: dict[tuple[str, str, str, bool], list[Difference]] = {}
 
     def reasons(
         self, resource: str, active: str, node: str, *, is_running: bool, shares_files: bool
@@ -70,27 +79,61 @@ class NodeComparison:
     def differences(
         self, resource: str, service: str, active: str, node: str, *, is_running: bool, shares_files: bool
     ) -> Iterator[FailoverReason]:
-        """Yield how a primitive's files on `node` differ from the active node's, unless `reasons` reports that."""
-        reference, here = self._of(resource, active), self._of(resource, node)
-        if reference is None or here is None or not reference.items:
+        """Yield how a primitive's setup on `node` differs from the reference, unless `reasons` reports that."""
+        source = self._setups.references.get(resource) or active
+        reference, here = self._of(resource, source), self._of(resource, node)
+        if reference is None or here is None or not reference.items or node == source:
             return
-        states = self._files.get(active, {}), self._files.get(node, {})
+        states = self._setups.files.get(source, {}), self._setups.files.get(node, {})
         known = {each.subject for each in here.unmet if each.certainty != "not-checked" and each not in reference.unmet}
         known |= {each.subject for each in _other_uids(here, reference, active) if shares_files}
-        found = summarised(compare(reference.items, active, *states, shares_files=shares_files))
+        found = self._between(resource, source, node, shares_files=shares_files)
         for each in () if is_running else (each for each in found if each.change == "not-checked"):
-            yield FailoverReason("not-checked", "files", printable(each.text), resource)
-        texts = [each.text for each in found if each.change != "not-checked" and each.name not in known]
-        texts = abbreviated(texts, _DIFFERENCES_MAX, "more differences")
+            yield FailoverReason("not-checked", NOT_COMPARED, printable(each.text), resource)
+        found = [each for each in found if each.change != "not-checked" and not each.is_inherited]
         remedy = advise("List the differences", "crm resource diff-files", service)
-        for text in texts:
-            yield FailoverReason("warns" if is_running else "blocks", DIFFERENCE, printable(text), resource, remedy)
-        for address in () if is_running else {each.address for each in reference.listeners}:
+        for text in _texts(each for each in found if each.name not in known):
+            yield FailoverReason("warns" if is_running else "blocks", DIFFERENCE, text, resource, remedy)
+        for address in () if is_running or source != active else {each.address for each in reference.listeners}:
             is_own = address in self._facts[active].addresses and address not in self._facts[node].addresses
             if is_own and (path := file_with_fixed_address(reference.items, address, *states)):
                 text = f"{resource} listens on {address}, which belongs to {active}, and {path} has it on both nodes"
                 remedy = advise("Let the service listen on the virtual IP, or on each node's own address")
                 yield FailoverReason("blocks", DIFFERENCE, printable(text), resource, remedy)
+
+    def of_active_node(
+        self, resource: str, service: str, active: str, *, shares_files: bool
+    ) -> Iterator[FailoverReason]:
+        """Yield what the active node lacks, compared with the nodes on which the service ran or was ready to run."""
+        remedy = advise("List the differences", "crm resource diff-files", service)
+        texts: list[str] = []
+        if (source := self._setups.references.get(resource)) is None:
+            for node in (each for each in self._facts if each != active):
+                found = self._between(resource, active, node, shares_files=shares_files)
+                texts += (f"{node} has a newer {each.name}" for each in found if each.is_inherited)
+        elif source and (reference := self._of(resource, source)) is not None and reference.items:
+            found = self._between(resource, source, active, shares_files=shares_files)
+            texts = [f"compared with {source}, {each.text}" for each in found if each.change != "not-checked"]
+        elif (own := self._of(resource, active)) is not None and own.items:
+            texts = ["it differed from the previous active node, and no ready node is online for a new comparison"]
+        for text in abbreviated(texts, _DIFFERENCES_MAX, "more differences"):
+            yield FailoverReason("warns", UNREADY_ACTIVE, printable(text), resource, remedy, (active,))
+
+    def local_data(self, resource: str, service: str, active: str) -> Iterator[FailoverReason]:
+        """Yield a reason for each directory that a failover would leave on the active node."""
+        remedy = advise("Share, replicate or declare the data. For the choices", "crm resource files", service)
+        for path, place in (self._of(resource, active) or ResourceFacts()).data.items():
+            if place == "local":
+                text = f"{path} is on the local disk of {active}"
+                yield FailoverReason("blocks", LOCAL_DATA, printable(text), resource, remedy)
+
+    def _between(self, resource: str, source: str, node: str, *, shares_files: bool) -> list[Difference]:
+        if (key := (resource, source, node, shares_files)) not in self._compared:
+            uses, facts, found = self._of(resource, source), self._of(resource, node), []
+            if uses is not None and facts is not None and uses.items:
+                found = self._setups.differences(resource, (source, uses), (node, facts), shares_files=shares_files)
+            self._compared[key] = summarised(each for each in found if not each.is_harmless)
+        return self._compared[key]
 
     def _of(self, resource: str, node: str) -> ResourceFacts | None:
         return self._facts[node].resources.get(resource) if node in self._facts else None
@@ -101,6 +144,10 @@ class NodeComparison:
         if remedy and unmet.kind in ("file", "certificate", "permission"):
             remedy = advise(remedy.instruction, "crm resource copy-files", resource)
         return FailoverReason(effect, printable(unmet.kind), printable(text), resource, remedy)
+
+
+def _texts(differences: Iterable[Difference]) -> list[str]:
+    return abbreviated([printable(each.text) for each in differences], _DIFFERENCES_MAX, "more differences")
 
 
 def _other_uids(here: ResourceFacts, reference: ResourceFacts, active: str) -> Iterator[Unmet]:

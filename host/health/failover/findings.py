@@ -8,7 +8,7 @@ from typing import NamedTuple
 from host.health.failover.comparison import REMEDIES
 from ipc.text.formatting import abbreviated
 from manage.common.suggested_fix import Remedy
-from manage.status.failover_readiness import DIFFERENCE, FailoverReason, ServiceFailover
+from manage.status.failover_readiness import DIFFERENCE, LOCAL_DATA, UNREADY_ACTIVE, FailoverReason, ServiceFailover
 from manage.status.health_finding import PARTLY_CHECKED, RISK, UNSEEN, WELL, Finding
 from manage.status.stopped_resources import listed
 
@@ -56,7 +56,13 @@ def about_failover(services: Iterable[ServiceFailover]) -> list[Finding]:
 
 
 def _statements(service: ServiceFailover) -> Iterator[_Statement]:
-    blocking = [each for each in service.reasons if each.effect == "blocks" and each.kind != DIFFERENCE]
+    blocking = [
+        each for each in service.reasons if each.effect == "blocks" and each.kind not in (DIFFERENCE, LOCAL_DATA)
+    ]
+    if data := [each for each in service.reasons if each.kind == LOCAL_DATA]:
+        yield _statement(RISK, "failover.local-data", "would start on {} without its data", data)
+    if lacking := [each for each in service.reasons if each.kind == UNREADY_ACTIVE]:
+        yield _statement(RISK, "failover.active-not-ready", "runs on {}, which was not ready for it", lacking)
     if differences := [each for each in service.reasons if each.kind == DIFFERENCE]:
         yield _statement(RISK, "failover.files-differ", "may fail on {}, whose setup differs", differences)
     if service.state == "blocked" and {node for each in blocking for node in each.nodes}.issuperset(service.blocked):

@@ -5,6 +5,7 @@ No agent is run, because even `validate-all` may create files. The active node r
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 import time
@@ -15,27 +16,41 @@ from ipaddress import ip_address, ip_network
 
 from msgspec.structs import replace
 
-from cib.catalogue.resource_meta import EXCLUDE_FILES, FILES
+from cib.catalogue.resource_meta import DISPOSABLE_DATA, EXCLUDE_FILES, FILES, REPLICATED_DATA
 from host.health.failover import servers
 from host.health.failover.dependencies import StartOrder, ancestry, primitives_of
 from host.health.failover.listeners import Listeners
-from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Scope
+from host.health.failover.node_facts import NodeFacts, ResourceFacts, Scope
 from host.health.failover.requirements import PROGRAM_S, Requirements
-from host.health.failover.units import REQUIRING, Unit, check_required_units, check_unit, read_units, related_units
+from host.health.failover.units import (
+    REQUIRING,
+    Unit,
+    check_required_units,
+    check_unit,
+    parts_of,
+    read_units,
+    related_units,
+    words_of,
+)
 from host.health.service_files import packages, sources
+from host.health.service_files.data_directories import DataDeclaration
 from host.health.service_files.items import Item
 from host.health.service_files.listing import FileList
-from host.health.service_files.path_rules import is_excluded, split_paths
+from host.health.service_files.machine_facts import local_software
+from host.health.service_files.path_rules import is_excluded
 from ipc.access.secret_files import MARK, NoSecret, read_secret
 from ipc.access.secret_masking import MASK
 from ipc.files.node_directories import NodeDirectories
+from ipc.system import start_guard_files
 from ipc.system.programs import ProgramError, ProgramTimeout, run_program
 from lrmd.classes.agent_class import AgentNotFound, Launch
 from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
+from lrmd.systemd import drop_in
 from lrmd.systemd.resource_units import units_of
 from manage.agents.agent_process import finder
 from manage.agents.manual_operations import operation_on
+from manage.wizards.parameter_types import split_paths
 from ocf import apache, nginx
 from ocf.agent import AgentError, Call
 from ocf.lib import process_search
@@ -72,6 +87,7 @@ _PROVIDES = {
     **dict.fromkeys(("vmac", "iface-vlan", "iface-bridge"), "interface"),
 }
 """The objects that each agent creates for later resources, apart from mounts. Other agents may create anything."""
+_OWN_DROP_INS = (drop_in.NAME, start_guard_files.NAME)
 _EVERYTHING = Scope()
 _BMC_DEVICES = ("/dev/ipmi0", "/dev/ipmi/0", "/dev/ipmidev/0")
 
@@ -119,14 +135,23 @@ class _LocalChecks:
         self._node, self._kernel, self._order = node, kernel, StartOrder(cluster)
         self._starts = {each: operation_on(cluster, each, "start", node) for each in primitives}
         self._running = {each.base_id for each in node.running}
-        self._mount_points = {
-            resolve(start.parameters["directory"]): each.base_id
-            for each, start in self._starts.items()
-            if each.type == "Filesystem" and start.parameters.get("directory")
-            if not (each.top().kind == CLONE and each.base_id in self._running)
+        self._mounted = [
+            (resolve(directory), each)
+            for each in self._starts
+            if (directory := self._mount_point(each))
             for resolve in (os.path.normpath, os.path.realpath)
+        ]
+        self._mount_points = {
+            directory: each.base_id
+            for directory, each in self._mounted
+            if not (each.top().kind == CLONE and each.base_id in self._running)
         }
         self.listeners = Listeners()
+
+    def _mount_point(self, primitive: Resource) -> str:
+        if primitive.standard == "systemd" and primitive.type.endswith(".mount"):
+            return self._units.get(primitive.type, {}).get("Where", [""])[0]
+        return self._starts[primitive].parameters.get("directory", "") if primitive.type == "Filesystem" else ""
 
     @cached_property
     def _units(self) -> dict[str, Unit]:
@@ -204,39 +229,52 @@ class _LocalChecks:
         else:
             self._check_service(needs, primitive, launch, _DEFAULTS.get(kind, {}) | given)
         if self._lists_files(primitive):
-            needs.facts.items += self._list_files(primitive, launch, given, needs.facts.listeners)
+            self._list_files(needs.facts, primitive, launch, given)
 
     def _lists_files(self, primitive: Resource) -> bool:
         return self._node.name == self._source if self._source else primitive.base_id in self._running
 
-    def _list_files(
-        self, primitive: Resource, launch: Launch, given: Mapping[str, str], listeners: Sequence[Listener]
-    ) -> list[Item]:
+    def _list_files(self, facts: ResourceFacts, primitive: Resource, launch: Launch, given: Mapping[str, str]) -> None:
         is_derived = _has_equal_files(primitive)
         if not (is_derived or _patterns(primitive, FILES)):
-            return []
-        files = FileList(self._mount_points, self._node_names, _patterns(primitive, EXCLUDE_FILES))
+            return
+        excluded = _patterns(primitive, EXCLUDE_FILES)
+        files = FileList(self._mount_points, self._node_names, excluded, self._declaration(primitive))
         for pattern in _patterns(primitive, FILES):
             files.add_requested(pattern)
         if is_derived:
             units = [self._units[name] for name in units_of(primitive.standard, primitive.type) if name in self._units]
             units = [each for each in units if each["LoadState"] == ["loaded"]]
             if launch.standard == "systemd":
-                for unit in (*units, *(each for one in units for each in self._triggered(one).values())):
-                    sources.add_unit(files, unit, self._system)
+                for unit in (*units, *(each for one in units for each in self._parts(one).values())):
+                    sources.add_unit(files, unit)
             else:
                 if not launch.module:
                     files.add_agent(launch.argv[0])
                 sources.add_parameters(files, given, units)
-        files.add_package_configuration(self._owners)
+        files.add_package_directories(self._owners)
         if is_derived and files.sockets:
             sources.add_local_servers(files, self._system, self._started_units)
-        sources.add_kernel_settings(files, listeners, self._permanent_addresses)
-        return files.finish(self._owners)
+        sources.add_kernel_settings(files, facts.listeners, self._permanent_addresses)
+        facts.items += files.finish(self._owners)
+        facts.data = files.data(self._owners) if is_derived else {}
+        verified, optional = files.software(self._owners)
+        optional |= {path for path in local_software() if os.path.basename(path).partition(".")[0] in files.words}
+        facts.packages, facts.optional = sorted(verified), sorted(optional)
+        facts.ports = sorted({int(each) for each in files.words if re.fullmatch(r"[1-9][0-9]{1,4}", each)})
 
-    def _triggered(self, unit: Unit) -> dict[str, Unit]:
-        """Return the service that a timer, path or socket unit starts."""
-        return {name: self._units[name] for name in related_units(unit, "Triggers") if name in self._units}
+    def _declaration(self, primitive: Resource) -> DataDeclaration:
+        replicas = (start.parameters for each, start in self._starts.items() if each.top().settings.promotable)
+        replicated = (glob.escape(each[name]) for each in replicas for name in sources.DATA_PARAMETERS if name in each)
+        return DataDeclaration(
+            [directory for directory, _ in self._mounted],
+            (*_patterns(primitive, REPLICATED_DATA), *replicated),
+            _patterns(primitive, DISPOSABLE_DATA),
+            [start.parameters.get("pool", "") for each, start in self._starts.items() if each.type == "ZFS"],
+        )
+
+    def _parts(self, unit: Unit) -> dict[str, Unit]:
+        return {name: self._units[name] for name in parts_of(unit) if name in self._units}
 
     @cached_property
     def _started_units(self) -> set[str]:
@@ -253,9 +291,11 @@ class _LocalChecks:
             check_unit(needs, name, self._units.get(name), is_passive=is_passive)
             unit = self._units.get(name, {})
             check_required_units(needs, unit, self._units)
-            for triggered in self._triggered(unit).items():
-                check_unit(needs, *triggered, is_passive=is_passive)
-            traits += unit.get("Id", ())
+            for part in (parts := self._parts(unit)).items():
+                check_unit(needs, *part, is_passive=is_passive)
+            traits += (*unit.get("Id", ()), *parts)
+            loaded = (path for each in (unit, *parts.values()) for path in words_of(each, "DropInPaths"))
+            needs.facts.drop_ins = [each for each in loaded if os.path.basename(each) not in _OWN_DROP_INS]
         elif primitive.standard == "ocf":
             _check_ocf_service(needs, primitive.type, launch, given, is_passive=is_passive)
             traits.append(process_search.owner_id(Call({}, launch.environment), primitive.type))

@@ -7,6 +7,7 @@ from typing import Literal
 from msgspec import Struct
 
 from host.health.service_files.items import Item
+from manage.status.failover_readiness import DataPlace
 
 Certainty = Literal["certain", "if-different", "not-checked"]
 
@@ -41,6 +42,16 @@ class ResourceFacts(Struct, omit_defaults=True):
     """The resource's sockets, if it runs on this node."""
     items: list[Item] = []
     """The files and other items that the resource uses, if it runs on this node or the caller asked for them."""
+    data: dict[str, DataPlace] = {}
+    """The paths to which the resource writes its data. This and the next three fields are sent with `items`."""
+    packages: list[str] = []
+    """The packages whose files are verified."""
+    optional: list[str] = []
+    """The packages and local programs that the resource may use."""
+    ports: list[int] = []
+    """The numbers in its configuration that may be ports."""
+    drop_ins: list[str] = []
+    """The files that systemd has loaded for its units, without those of the cluster."""
 
 
 class Scope(Struct, frozen=True):

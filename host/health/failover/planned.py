@@ -56,8 +56,9 @@ def current_failover(
         facts = {} if names_server() else inspect_for_failover(document, nodes, Scope(sorted(resources)))[0]
         if not facts:
             return tuple(read_report(backend.client(), wait_s=0).failover)
-        observed = Observed(facts, files=examine_nodes(document, facts), shows_output=True)
-        return tuple(assess_failover(document, status.services, observed, int(time.time())))
+        now = int(time.time())
+        observed = Observed(facts, setups=examine_nodes(document, facts, now), shows_output=True)
+        return tuple(assess_failover(document, status.services, observed, now))
     except ClientError, CibError, Failure:
         return ()
 

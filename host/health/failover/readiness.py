@@ -19,7 +19,7 @@ from host.health.failover.dependencies import Need, StartOrder, ancestry, need_o
 from host.health.failover.fencing import FencingReadiness
 from host.health.failover.node_facts import NodeFacts
 from host.health.failover.placement import PlacementRules
-from host.health.service_files.items import NodeStates
+from host.health.service_files.setups import Setups
 from manage.actions import rolling_restart_record
 from manage.actions.fence_device_checks import FencingTest
 from manage.common.suggested_fix import advise
@@ -53,7 +53,7 @@ class Observed(Struct, frozen=True):
     is_sbd_broken: bool = False
     shows_output: bool = False
     """Whether the reader may see the error messages of configuration tests."""
-    files: NodeStates = {}
+    setups: Setups = Setups()
 
 
 def assess_failover(
@@ -75,7 +75,7 @@ class _Assessment:
         run = rolling_restart_record.read(document)
         bans = rolling_restart_record.bans(document, run.key).values() if run else ()
         self._rules, self._order = PlacementRules(cluster, replicas, bans), StartOrder(cluster)
-        self._comparison = NodeComparison(observed.facts, observed.files, shows_output=observed.shows_output)
+        self._comparison = NodeComparison(observed.facts, observed.setups, shows_output=observed.shows_output)
         self._fencing = FencingReadiness(document, observed.facts, observed.fencing_test)
         self._running = {(_instance_name(each), node) for node in cluster.nodes for each in node.running}
         self._fates, self._loss_obstacles = cache(self._simulate), cache(self._quorum_and_fencing)
@@ -98,11 +98,13 @@ class _Assessment:
                 *reasons,
                 *self._inspected(needs, active[0], node),
                 *self._differences(needs, active[0], node),
+                *self._local_data(needs, active[0], node),
             ]
             for node, reasons in placement.items()
             if reasons is not None
         }
-        return _result(service, active, by_node)
+        result = _result(service, active, by_node)
+        return replace(result, reasons=(*result.reasons, *self._of_active_node(needs, active[0])))
 
     def _host(self, name: str) -> str:
         connection = self._cluster.node_by_name[name.lower()].connection
@@ -143,6 +145,16 @@ class _Assessment:
             yield from self._comparison.differences(
                 each.base_id, each.outermost().id, active, node.name, is_running=is_running, shares_files=shares_files
             )
+
+    def _local_data(self, needs: Sequence[Need], active: str, node: Node) -> Iterator[FailoverReason]:
+        for each in (each for each, _ in needs if (_instance_name(each), node) not in self._running):
+            yield from self._comparison.local_data(each.base_id, each.outermost().id, active)
+
+    def _of_active_node(self, needs: Sequence[Need], active: str) -> Iterator[FailoverReason]:
+        shares_files = any(each.type == "Filesystem" for each, _ in needs)
+        for each in (each for each, _ in needs if each.top().kind < CLONE):
+            top = each.outermost().id
+            yield from self._comparison.of_active_node(each.base_id, top, active, shares_files=shares_files)
 
     def _quorum_and_fencing(self, lost: str) -> list[FailoverReason]:
         cluster = self._cluster

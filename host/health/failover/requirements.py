@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import grp
 import os
 import pwd
+import re
 import shutil
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -19,6 +21,8 @@ from ocf.lib.run_program import SYSTEM_PATH
 PROGRAM_S = 5.0
 """The timeout of each program that a check runs."""
 _FILE_BYTES_MAX = 1 << 20
+_NOBODY = 65534
+_PACKAGED = ("/usr/bin/", "/usr/sbin/", "/usr/lib", "/bin/", "/sbin/", "/lib")
 _VOLATILE = ("/run/", "/var/run/")
 _INSTALLED = ("/usr/", "/bin/", "/sbin/", "/lib/", "/etc/")
 """Earlier resources are not expected to create files in these directories."""
@@ -89,6 +93,25 @@ class Requirements:
             return None
         self.facts.uids[name] = account.pw_uid
         return account
+
+    def group(self, name: str) -> None:
+        try:
+            if not name.isdecimal():
+                grp.getgrnam(name)
+        except KeyError:
+            self.report("user", name, f"the group {name} does not exist")
+
+    def libraries(self, program: str) -> None:
+        """Require the shared libraries of a program that no package has installed."""
+        if os.geteuid() or program.startswith(_PACKAGED):
+            return
+        # The service's user may be able to replace the program, so root must not load it.
+        output = run_program(
+            ["ldd", program], user=_NOBODY, group=_NOBODY, extra_groups=[], env={"PATH": SYSTEM_PATH},
+            timeout_s=PROGRAM_S, check=False,
+        ).output  # fmt: skip
+        for name in re.findall(r"(\S+) => not found", output):
+            self.report("program", name, f"{program} needs the missing library {name}", "if-different")
 
     def file(self, path: str, certainty: Certainty = "certain", reader: pwd.struct_passwd | None = None) -> bool:
         """Require a file or directory that `reader` can read. Return whether it exists."""

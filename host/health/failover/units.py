@@ -5,15 +5,17 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from string import Template
 
 from host.health.failover import servers
 from host.health.failover.requirements import PROGRAM_S, Requirements
-from ipc.system.programs import ProgramError, systemctl
+from ipc.system.programs import ProgramError, run_program, systemctl
 from ocf import apache
 from ocf.agent import Call
+from ocf.lib.run_program import SYSTEM_PATH
 
 Unit = dict[str, list[str]]
 """The non-empty values of each property that `systemctl show` prints."""
@@ -21,10 +23,12 @@ Unit = dict[str, list[str]]
 _PROPERTIES = (
     "Id,LoadState,ExecStartPre,ExecStart,Environment,EnvironmentFiles,User,DynamicUser,RootDirectory,RootImage,"
     "BindPaths,BindReadOnlyPaths,ExecStartPost,WorkingDirectory,FragmentPath,DropInPaths,UnitFileState,Triggers,"
-    "Requires,Requisite,BindsTo,Wants,ReadWritePaths,StateDirectory,LogsDirectory,CacheDirectory,RuntimeDirectory"
+    "Requires,Requisite,BindsTo,Wants,ReadWritePaths,StateDirectory,LogsDirectory,CacheDirectory,RuntimeDirectory,"
+    "ConsistsOf,BoundBy,Group,SupplementaryGroups,InactiveExitTimestampMonotonic,ActiveState,Where"
 )
 _COMMAND = re.compile(r"\{ path=(.*?) ; argv\[\]=(.*?) ; ignore_errors=(yes|no)")
 _ASSIGNMENT = re.compile(r"^(\w+)=[\"']?(.*?)[\"']?\s*$", re.MULTILINE)
+_ENCRYPTED = re.compile(r"^LoadCredentialEncrypted=([\w.-]+):(/\S+)", re.MULTILINE)
 REQUIRING = ("Requires", "Requisite", "BindsTo")
 _LOAD_ERRORS = {"not-found": "does not exist", "masked": "is masked"}
 
@@ -48,6 +52,26 @@ def related_units(unit: Unit, *properties: str) -> list[str]:
     """Return the services, sockets and mounts that a unit names in the given properties, such as `Requires`."""
     names = (word for key in properties for line in unit.get(key, ()) for word in line.split())
     return [each for each in names if each.endswith((".service", ".socket", ".mount")) and not each.startswith("-")]
+
+
+def words_of(unit: Unit, key: str) -> list[str]:
+    return [word for line in unit.get(key, ()) for word in line.split()]
+
+
+def parts_of(unit: Unit) -> list[str]:
+    """Return the units that a unit triggers, and those that start and stop with it."""
+    bound = related_units(unit, "ConsistsOf", "BoundBy")
+    return [
+        *related_units(unit, "Triggers"),
+        *(each for each in related_units(unit, "Wants", "Requires") if each in bound),
+    ]
+
+
+def started_at(unit: Unit) -> float:
+    """Return the Unix time at which an active unit was started, or 0."""
+    if unit.get("ActiveState") != ["active"]:
+        return 0
+    return time.time() - time.monotonic() + int(unit.get("InactiveExitTimestampMonotonic", ["0"])[0]) / 1e6 - 1
 
 
 def command_lines(unit: Unit, key: str) -> Iterator[tuple[str, list[str]]]:
@@ -94,6 +118,11 @@ def has_own_files(unit: Unit) -> bool:
 
 def _check_commands(needs: Requirements, unit: Unit, *, is_passive: bool) -> None:
     user = None if unit.get("DynamicUser") == ["yes"] else needs.user(unit.get("User", [""])[0])
+    for group in () if unit.get("DynamicUser") == ["yes"] else words_of(unit, "Group"):
+        needs.group(group)
+    for group in words_of(unit, "SupplementaryGroups"):
+        needs.group(group)
+    _check_credentials(needs, unit)
     environment = _environment(needs, unit)
     for program, _, is_optional in _COMMAND.findall("\n".join(unit.get("ExecStartPre", ()))):
         if is_optional == "no":
@@ -101,6 +130,7 @@ def _check_commands(needs: Requirements, unit: Unit, *, is_passive: bool) -> Non
     for program, line, is_optional in _COMMAND.findall("\n".join(unit.get("ExecStart", ()))):
         if not needs.program(program, "certain" if is_optional == "no" else "if-different"):
             continue
+        needs.libraries(program)
         # systemctl does not quote the arguments, so only single words are reliable.
         words = Template(line).safe_substitute(environment).split()[1:]
         server = os.path.basename(program)
@@ -118,6 +148,20 @@ def _check_commands(needs: Requirements, unit: Unit, *, is_passive: bool) -> Non
             for path in (word.rpartition("=")[2] for word in words):
                 if os.path.isabs(path) and not path.startswith(("/run/", "/var/", "/tmp/", "/dev/")):
                     needs.file(path, "if-different", user)
+
+
+def _check_credentials(needs: Requirements, unit: Unit) -> None:
+    """Decrypt each encrypted credential, because its key belongs to one machine. systemctl does not show them."""
+    text = "\n".join(map(needs.read, (*unit.get("FragmentPath", ()), *words_of(unit, "DropInPaths"))))
+    for name, path in _ENCRYPTED.findall(text):
+        if needs.file(path):
+            command = ["systemd-creds", "decrypt", f"--name={name}", path, "-"]
+            if run_program(command, check=False, timeout_s=PROGRAM_S, env={"PATH": SYSTEM_PATH}).code:
+                needs.report("credential", path, f"this node cannot decrypt the credential {path}", "if-different")
+    if re.search(r"^SetCredentialEncrypted=\S", text, re.MULTILINE):
+        needs.report(
+            "credential", "", "the unit contains a credential that was encrypted for one machine", "not-checked"
+        )
 
 
 def _environment(needs: Requirements, unit: Unit) -> dict[str, str]:

@@ -3,13 +3,17 @@
 | Module | Runs on | Purpose |
 |---|---|---|
 | `items` | | the types that the nodes and the caller exchange |
-| `path_rules` | each node | which paths are data, belong to the system, or rightly differ by node |
+| `path_rules` | each node | which paths belong to the system, or rightly differ by node |
+| `data_directories` | the active node | which paths hold data, and whether a failover leaves it behind |
 | `packages` | each node | queries dpkg or rpm |
-| `sources` | the active node | finds the paths that a primitive's unit, parameters and processes name |
+| `sources` | the active node | finds the paths that a primitive's unit and parameters name |
 | `listing` | the active node | turns these paths into a list of files, packages and other items |
 | `examination` | each node | reports the state of each item, without its content |
+| `machine_facts`, `baselines` | each node | describe the whole machine, and remember it while a service runs |
+| `new_units` | the first node | describes the units for the `service` wizard |
 | `collection` | the caller | asks the nodes for these states |
-| `differences` | the caller | compares the states of two nodes |
+| `differences`, `machine_differences` | the caller | compare the items and the machines of two nodes |
+| `setups` | the caller | combines both comparisons with the history and the accepted differences |
 | `comparison` | the caller | lists and compares the files of one resource |
 | `copying` | the caller | copies the files that differ |
 """

@@ -6,13 +6,12 @@ import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cib.values.scalars import MINUS_INFINITY
 from crmd.client import names_server
 from host.health.failover.dependencies import need_of, primitives_of, with_colocated
-from host.health.failover.node_facts import Scope
+from host.health.failover.node_facts import NodeFacts, ResourceFacts, Scope
 from host.health.node_inspection import inspect_for_failover, inspectable_nodes
-from host.health.service_files.collection import examine_nodes
-from host.health.service_files.differences import Difference, compare
+from host.health.service_files.collection import accept_machine, examine_nodes, is_unready, may_run
+from host.health.service_files.differences import Difference
 from host.health.service_files.items import Examined, Item
 from ipc import exit_codes
 from ipc.tool_error import Failure
@@ -23,9 +22,9 @@ from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import Backend, own_name
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.status.conditions import cluster_of
-from pengine.constants import ABSENT
+from manage.status.failover_readiness import DataPlace
 from pengine.scheduler import apply_constraints
-from pengine.working_set.cluster_model import Cluster, Resource
+from pengine.working_set.cluster_model import Cluster
 
 
 class ResourceFiles(NamedTuple):
@@ -41,12 +40,22 @@ class ResourceFiles(NamedTuple):
     """Whether the whole resource runs on the source and nowhere else, which shows that the source's files work."""
     lacks: str
     """Something without which the resource cannot run on the source, unless it runs there."""
+    data: dict[str, DataPlace]
+    """The paths to which the resource writes its data."""
+    unready: str
+    """The active node, if it was not ready for the resource when it took over."""
+    service: str
+    """The ID of the top-level resource."""
+    facts: dict[str, NodeFacts]
 
 
-def inspect_files(backend: Backend, name: str, nodes: Sequence[str] | None, source: str = "") -> ResourceFiles:
+def inspect_files(
+    backend: Backend, name: str, nodes: Sequence[str] | None, source: str = "", *, with_accepted: bool = False
+) -> ResourceFiles:
     """Compare a resource's files on `nodes`, or with None on all nodes that the constraints allow.
 
-    The default `source` is the active node, or the local node if the resource is stopped.
+    The default `source` is the active node, or the local node if the resource is stopped. If the active node was not
+    ready for the resource, the default is a node that was.
     """
     if not backend.live or names_server():
         raise Failure(exit_codes.UNIMPLEMENTED, "the files can be inspected only on a member of a running cluster")
@@ -60,11 +69,16 @@ def inspect_files(backend: Backend, name: str, nodes: Sequence[str] | None, sour
             raise Failure(exit_codes.NO_SUCH, f"there is no node '{node}'{did_you_mean(node, known)}")
     names = sorted({each.base_id for each in primitives})
     active = [node.name for each in cluster.by_id.values() if each.base_id in names for node in each.found.running_on]
-    source = source or next(filter(is_local_node, active), "") or next(iter(active), "") or own_name(backend)
     apply_constraints(cluster)
     reachable = inspectable_nodes(document, backend.client().state().members)
+    allowed = [each for each in cluster.nodes if not each.is_guest and may_run(primitives, each.index)]
+    flagged = [each.name for each in cluster.nodes if any(is_unready(cluster, each, one) for one in primitives)]
+    unready = next((each for each in active if each in flagged), "")
+    ready = (each.name for each in allowed if unready and each.name in reachable and each.name not in flagged)
+    source = source or next(ready, "") or next(filter(is_local_node, active), "") or next(iter(active), "")
+    source = source or own_name(backend)
     if nodes is None:
-        nodes = [each.name for each in cluster.nodes if not each.is_guest and _may_run(primitives, each.index)]
+        nodes = [each.name for each in allowed]
     others = [each for each in dict.fromkeys(nodes) if each != source]
     asked = [each for each in (source, *others) if each in reachable]
     facts, errors = inspect_for_failover(document, asked, Scope(names, source))
@@ -80,22 +94,34 @@ def inspect_files(backend: Backend, name: str, nodes: Sequence[str] | None, sour
     if failed := [each.text for one in names for each in listed[one].unmet if each.kind == "inspection"]:
         raise Failure(exit_codes.UNAVAILABLE, f"{source} did not list the files of '{name}', because {failed[0]}")
     items = list(dict.fromkeys(each for one in names for each in listed[one].items))
-    states = examine_nodes(document, facts, with_times=True)
+    setups = examine_nodes(document, facts, int(time.time()), keeps_source=True)
     needs = with_colocated(need_of(each, is_promoted=False) for each in primitives)
     shares_files = any(each.type == "Filesystem" for each, _ in needs)
     is_serving = all(_serves_on(cluster, each, source) for each in names)
     unmet = (each.text for one in names for each in listed[one].unmet if each.certainty == "certain")
+
+    def differences(node: str) -> list[Difference]:
+        found: dict[tuple[str, str, str], Difference] = {}
+        for one in names:
+            there = facts[node].resources.get(one, ResourceFacts())
+            for each in setups.differences(
+                one, (source, listed[one]), (node, there), shares_files=shares_files, with_accepted=with_accepted
+            ):
+                found.setdefault((each.name, each.change, each.text), each)
+        return list(found.values())
+
+    examined = setups.files.get(source, {})
     return ResourceFiles(
         source,
-        {each: states[source].get(each, Examined(not_checked="the node did not answer")) for each in items},
-        {
-            node: compare(items, source, states[source], states[node], shares_files=shares_files)
-            for node in others
-            if node in states
-        },
-        {node: failure_of(node) for node in others if node not in states},
+        {each: examined.get(each, Examined(not_checked="the node did not answer")) for each in items},
+        {node: differences(node) for node in others if node in facts},
+        {node: failure_of(node) for node in others if node not in facts},
         is_serving and set(active) == {source},
         "" if is_serving else next(unmet, ""),
+        {path: place for one in names for path, place in listed[one].data.items()},
+        unready,
+        instances[0].outermost().id if instances else identifier,
+        facts,
     )
 
 
@@ -120,9 +146,8 @@ def files_in_use(backend: Backend, name: str, node: str) -> dict[Item, str]:
     return {item: user for user, each in facts[node].resources.items() for item in each.items}
 
 
-def _may_run(primitives: Sequence[Resource], node: int) -> bool:
-    """Return whether the permanent constraints allow a node. Standby and the bans of a move end again."""
-    owners = (owner for each in primitives for owner in (each, each.top()))
-    rules = (each for owner in owners for each in owner.locations if not each.id.startswith("cli-"))
-    is_known = all(each.placement.allowed.scores[node] != ABSENT for each in primitives)
-    return is_known and not any(each.scores.get(node, 0) <= MINUS_INFINITY and not each.role for each in rules)
+def accept_differences(backend: Backend, files: ResourceFiles, node: str) -> None:
+    """Record on a node that its present differences from the source are deliberate."""
+    fingerprints = sorted({each.fingerprint for each in files.differences[node] if each.change != "not-checked"})
+    if error := accept_machine(backend.parsed(), files.facts, node, fingerprints):
+        raise Failure(exit_codes.ERROR, f"{node} did not record the accepted differences: {printable(error)}")

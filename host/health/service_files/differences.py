@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import PurePath
 from typing import Literal, NamedTuple
 
-from host.health.service_files.items import DATABASE, DIRECTORY, LINK, Examined, Item, State
+from host.health.service_files.items import BINARY, DIRECTORY, IMMUTABLE, LINK, Examined, Item, Kind, State
 
 Change = Literal["missing", "differs", "permissions", "extra", "not-checked"]
+Aspect = Kind | Literal["firewall", "machine"]
 _PATHS = ("content", "directory", "data")
 
 
@@ -23,8 +25,21 @@ class Difference(NamedTuple):
     text: str
     can_copy: bool = False
     """Whether copying the path from the active node, or removing an extra path, ends the difference."""
-    is_newer: bool = False
-    """Whether the file was modified later than the active node's."""
+    newer_at: int = 0
+    """The file's modification time, if that is later than the last change of the same path on the active node."""
+    is_harmless: bool = False
+    """Whether the files differ only in comments, or were generated separately from equal sources."""
+    fingerprint: str = ""
+    """Identifies the difference with both of its values, so that an acceptance ends when either value changes."""
+    aspect: Aspect | None = None
+    """Set if the difference concerns the whole machine instead of `item`."""
+    is_inherited: bool = False
+    """Whether the node has a change from the time before the service left it, which the active node lacks."""
+
+
+def fingerprint(name: str, one: str | None, other: str | None) -> str:
+    """Return the same digest for a difference, whichever of the two nodes is active."""
+    return hashlib.sha256(repr((name, sorted((one or "", other or "")))).encode()).hexdigest()[:16]
 
 
 def with_parents(items: Iterable[Item]) -> list[Item]:
@@ -70,7 +85,11 @@ def compare(
             key = os.fsencode(item.name)
             changes = list(_compare_values(item, active, there.states.get(key), here.states.get(key), shares_files))
         for each in changes:
-            found.setdefault((item.kind in _PATHS, each.name), each)
+            states = ((one or Examined()).states.get(os.fsencode(each.name)) for one in (there, here))
+            values = (one and f"{one.value} {one.access}" for one in states)
+            found.setdefault(
+                (item.kind in _PATHS, each.name), each._replace(fingerprint=fingerprint(each.name, *values))
+            )
     return list(found.values())
 
 
@@ -85,20 +104,44 @@ def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> 
     for key, wanted in sorted(there.states.items()):
         path, state = os.fsdecode(key), here.states.get(key)
         if item.kind == "data" and path != item.name:
-            if state is not None and wanted.access == item.user != state.access:
-                yield Difference(item, path, "permissions", f"{path} belongs to {state.access}, not to {item.user}")
-        elif wanted.value.startswith(DATABASE):
-            if state != wanted:
-                text = f"{path} is a database on the local disk of {active}, so its data does not fail over"
-                yield Difference(item, path, "differs", text)
+            if state is not None and (text := _data_entry_problem(path, wanted, state)):
+                yield Difference(item, path, "permissions", text)
         elif state is None:
             yield Difference(item, path, "missing", f"{path} is missing", wanted.value != "network filesystem")
         elif difference := _compare_file(item, path, active, wanted, state):
-            yield difference
+            yield _judged(difference, key, there, here)
     # Elsewhere, an extra file may be data from the time when the node was active.
     if item.kind == "content" and item.name.startswith("/etc/"):
-        for path in map(os.fsdecode, sorted(here.states.keys() - there.states.keys())):
-            yield Difference(item, path, "extra", f"{path} exists, but not on {active}", can_copy=True)
+        for key in sorted(here.states.keys() - there.states.keys()):
+            path, modified = os.fsdecode(key), here.states[key].modified
+            yield Difference(item, path, "extra", f"{path} exists, but not on {active}", True, modified)
+
+
+def _data_entry_problem(path: str, wanted: State, state: State) -> str:
+    """Compare an entry that both nodes have in a data directory. Its `value` is the mode of a directory."""
+    if wanted.access not in ("root", state.access):
+        return f"{path} belongs to {state.access}, not to {wanted.access}"
+    lacks_bits = wanted.value and state.value and int(wanted.value, 8) & ~int(state.value, 8) & 0o733
+    return f"{path} has the mode {state.value}, not {wanted.value}" if lacks_bits else ""
+
+
+def _judged(difference: Difference, key: bytes, there: Examined, here: Examined) -> Difference:
+    """Mark a difference in content that cannot affect the service."""
+    wanted, state = there.states[key], here.states[key]
+    if difference.change != "differs" or state.access != wanted.access:
+        return difference
+    if not state.effective or state.effective != wanted.effective:
+        return difference
+    if not state.effective.startswith(BINARY):
+        return difference._replace(text=f"{difference.name} differs only in comments", newer_at=0, is_harmless=True)
+    # A table such as Postfix's virtual.db is compiled from the file of the same name, with a random seed.
+    origin = here.states.get(name := os.path.splitext(key)[0])
+    if origin is None or name not in there.states or origin.effective.startswith(BINARY) or not origin.effective:
+        return difference
+    if origin.effective == there.states[name].effective and state.modified >= origin.modified > 0:
+        text = f"{difference.name} was generated separately from an equal {os.fsdecode(name)}"
+        return difference._replace(text=text, can_copy=False, newer_at=0, is_harmless=True)
+    return difference
 
 
 def _compare_file(item: Item, path: str, active: str, wanted: State, state: State) -> Difference | None:
@@ -107,13 +150,15 @@ def _compare_file(item: Item, path: str, active: str, wanted: State, state: Stat
             return Difference(item, path, "differs", f"{path} is on a network filesystem only on {active}")
         if state.value.endswith(" filesystem") and not state.value.startswith(LINK):
             return Difference(item, path, "differs", f"{path} is on a {state.value}")
+        if state.value == IMMUTABLE:
+            return Difference(item, path, "differs", f"{path} is immutable")
         if item.kind != "content":
             return None  # The active node's own disk has a problem.
         if state.identities and wanted.identities and state.identities != wanted.identities:
             return Difference(item, path, "differs", f"{path} differs in more than the nodes' names and addresses")
         # A directory may hold files that were not compared, so it is never replaced.
-        is_newer = state.modified > wanted.modified > 0
-        return Difference(item, path, "differs", f"{path} differs", state.value != DIRECTORY, is_newer)
+        newer_at = state.modified if state.modified > wanted.modified > 0 else 0
+        return Difference(item, path, "differs", f"{path} differs", state.value != DIRECTORY, newer_at)
     if state.access != wanted.access:
         text = f"{path} has the owner and mode {state.access}, not {wanted.access}"
         return Difference(

@@ -7,6 +7,7 @@ import hashlib
 import os
 import re
 import stat
+import struct
 import time
 import zlib
 from collections.abc import Iterator
@@ -19,9 +20,10 @@ import msgspec
 
 from host.health.service_files import packages
 from host.health.service_files.items import (
-    DATABASE,
+    BINARY,
     DIRECTORY,
     FILES_MAX,
+    IMMUTABLE,
     LINK,
     MIB_MAX,
     Examined,
@@ -29,7 +31,14 @@ from host.health.service_files.items import (
     Question,
     State,
 )
-from host.health.service_files.path_rules import is_excluded, may_be_database, network_mounts, token_pattern, walk
+from host.health.service_files.path_rules import (
+    DATA,
+    is_configuration,
+    is_excluded,
+    network_mounts,
+    token_pattern,
+    walk,
+)
 from ipc.access.user_groups import find_user, group_name, user_name
 from ipc.system.programs import ProgramError, run_program
 from ocf.lib.block_devices import path_of
@@ -40,7 +49,12 @@ SECONDS_MAX = 8.0
 """No examination begins later than this. The caller asks again for the remaining items."""
 _PROGRAM_S = 5.0
 _TEXT_BYTES_MAX = 1 << 20
-_DATABASE_HEADER_BYTES = 4096
+_COMMENT_LINE = re.compile(rb"^[ \t]*(?:#(?!!|include|if|else|endif|define).*)?\r?(?:\n|\Z)", re.MULTILINE)
+_ACLS = {"system.posix_acl_access": "ACL", "system.posix_acl_default": "default ACL"}
+_ACL_ENTRY = struct.Struct("<HHI")
+_ACL_TAGS = {0x02: "user", 0x04: "group", 0x08: "group"}
+"""The entries that the mode does not show. Source: linux/posix_acl.h."""
+_OF_THE_MACHINE = ("security.selinux", "security.ima", "security.evm", "trusted.overlay.")
 _IDENTITIES_MAX = 200
 _DATA_FILES_MAX = 200
 _TOO_LARGE = f"it has more than {FILES_MAX} files or {MIB_MAX} MiB"
@@ -104,49 +118,55 @@ class Examiner:
             return self._examine_tree(item)
         if not os.path.exists(item.name):
             return Examined()
-        states = {item.name: State(DIRECTORY, _access(item.name, os.stat(item.name)))}
+        states = {item.name: State(DIRECTORY, access_of(item.name, os.stat(item.name)))}
         if item.kind == "data":
             states[item.name] = State(_write_problem(item.name) or DIRECTORY, states[item.name].access)
-            with os.scandir(item.name) as entries:
-                for entry in islice(entries, _DATA_FILES_MAX if item.user else 0):
-                    with suppress(FileNotFoundError):
-                        states[entry.path] = State("", _user_name(entry.stat(follow_symlinks=False).st_uid))
+            entries = islice(walk(item.name, lambda _: False, list(self._network_mounts)), 1, _DATA_FILES_MAX)
+            with suppress(FileNotFoundError):
+                for path, status in () if item.name in DATA else entries:
+                    mode = f"{stat.S_IMODE(status.st_mode):04o}" if stat.S_ISDIR(status.st_mode) else ""
+                    states[path] = State(mode, _user_name(status.st_uid))
         return Examined({os.fsencode(path): state for path, state in states.items()})
 
     def _examine_tree(self, item: Item) -> Examined:
         def is_skipped(path: str) -> bool:
             return is_excluded(path, item.excluded) or self._node_name.search(os.path.basename(path)) is not None
 
-        entries = list(islice(walk(item.name, is_skipped, list(self._network_mounts)), FILES_MAX + 1))
-        size = sum(status.st_size for path, status in entries if not may_be_database(path))
+        skipped: list[str] = []
+        entries = list(islice(walk(item.name, is_skipped, list(self._network_mounts), skipped), FILES_MAX + 1))
+        size = sum(status.st_size for _, status in entries)
         if len(entries) > FILES_MAX or size > MIB_MAX << 20:
             return Examined(not_checked=_TOO_LARGE)
         states = {}
         for path, status in entries:
             with suppress(FileNotFoundError):
                 states[os.fsencode(path)] = self._file_state(path, status)
-        return Examined(states)
+        # Python recreates its bytecode, and a large application has hundreds of these directories.
+        return Examined(states, skipped=sorted(os.fsencode(each) for each in skipped if "__pycache__" not in each))
 
     def _file_state(self, path: str, status: os.stat_result) -> State:
-        if stat.S_ISLNK(status.st_mode):
-            return State(LINK + os.fsencode(os.readlink(path)).decode(errors="backslashreplace"))
-        access = _access(path, status)
-        if not stat.S_ISREG(status.st_mode):
-            return State(DIRECTORY if stat.S_ISDIR(status.st_mode) else "special file", access)
         modified = int(status.st_mtime) if self._question.with_times else 0
+        if stat.S_ISLNK(status.st_mode):
+            return State(LINK + os.fsencode(os.readlink(path)).decode(errors="backslashreplace"), modified=modified)
+        access = access_of(path, status)
+        if not stat.S_ISREG(status.st_mode):
+            return State(DIRECTORY if stat.S_ISDIR(status.st_mode) else "special file", access, modified=modified)
         with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
-            if may_be_database(path):  # SQLite's header counts the changes.
-                return State(DATABASE + _digest(b"%d %b" % (status.st_size, file.read(_DATABASE_HEADER_BYTES))))
             if status.st_size > _TEXT_BYTES_MAX:
                 return State(hashlib.file_digest(file, "sha256").hexdigest()[:16], access, modified=modified)
             content = file.read(_TEXT_BYTES_MAX)
-        identities = [] if b"\0" in content else self._identity.findall(content)[:_IDENTITIES_MAX]
-        neutral = _digest(self._identity.sub(b"\0", content)) if identities else ""
-        return State(_digest(content), access, neutral, tuple(each.decode() for each in identities), modified)
+        if b"\0" in content:
+            return State(_digest(content), access, modified=modified, effective=f"{BINARY}{len(content)}")
+        identities = tuple(each.decode() for each in self._identity.findall(content)[:_IDENTITIES_MAX])
+        anonymous = self._identity.sub(b"\0", content) if identities else content
+        neutral = _digest(anonymous) if identities else ""
+        effective = _digest(_COMMENT_LINE.sub(b"", anonymous)) if is_configuration(path) else ""
+        return State(_digest(content), access, neutral, identities, modified, effective)
 
     @cached_property
     def _versions(self) -> dict[str, str]:
-        return packages.versions({each.name for each in self._question.items if each.kind in ("package", "library")})
+        names = {each.name for each in self._question.items if each.kind in ("package", "library")}
+        return {name: each.version for name, each in packages.installed(names).items()}
 
     def _state_of(self, item: Item) -> State | None:
         value: str | None
@@ -172,13 +192,27 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(content).hexdigest()[:16]
 
 
-def _access(path: str, status: os.stat_result) -> str:
-    """Return the owner and mode. The owner is given by name, because system users' numbers differ between nodes."""
+def access_of(path: str, status: os.stat_result) -> str:
+    """Return the owner, mode, ACLs and extended attributes. Accounts are named, because their numbers may differ."""
     text = f"{_user_name(status.st_uid)}:{_group_name(status.st_gid)} {stat.S_IMODE(status.st_mode):04o}"
     with suppress(OSError):
-        if stat.S_ISREG(status.st_mode) and status.st_mode & 0o111 and os.getxattr(path, "security.capability"):
-            return f"{text} with capabilities"
+        names = sorted(each for each in os.listxattr(path) if not each.startswith(_OF_THE_MACHINE))
+        if names:
+            return f"{text} with {' and '.join(_attribute(name, os.getxattr(path, name)) for name in names)}"
     return text
+
+
+def _attribute(name: str, value: bytes) -> str:
+    if name == "security.capability":
+        return "capabilities"
+    if name not in _ACLS:
+        return f"the attribute {name} ({_digest(value)[:6]})"
+    entries = []
+    for tag, bits, number in _ACL_ENTRY.iter_unpack(value[4:]):
+        if tag in _ACL_TAGS:
+            account = _user_name(number) if tag == 0x02 else _group_name(number) if tag == 0x08 else ""
+            entries.append(f"{_ACL_TAGS[tag]}:{account}:{stat.filemode(bits)[-3:]}")
+    return f"the {_ACLS[name]} {','.join(sorted(entries))}"
 
 
 @cache
@@ -195,6 +229,8 @@ def _write_problem(directory: str) -> str:
     disk = os.statvfs(directory)
     if disk.f_flag & os.ST_RDONLY:
         return "read-only filesystem"
+    if not os.access(directory, os.W_OK) and not os.geteuid():
+        return IMMUTABLE
     is_full = (disk.f_blocks and not disk.f_bavail * disk.f_frsize >> 20) or (disk.f_files and not disk.f_favail)
     return "full filesystem" if is_full else ""
 

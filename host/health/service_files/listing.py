@@ -16,21 +16,24 @@ from itertools import islice
 from pathlib import Path, PurePath
 
 from host.health.service_files import packages
+from host.health.service_files.data_directories import DataDeclaration, is_written, was_modified
 from host.health.service_files.examination import hosts_entries
 from host.health.service_files.items import FILES_MAX, Item
 from host.health.service_files.path_rules import (
     DATA,
+    STATE,
     VOLATILE,
     is_below,
-    is_data,
+    is_configuration,
     is_excluded,
     is_node_specific,
     is_shared_directory,
-    may_be_database,
     network_mounts,
     token_pattern,
     walk,
 )
+from ipc.access.user_groups import find_user
+from manage.status.failover_readiness import DataPlace
 
 _PATHS_MAX = 500
 _TEXT_BYTES_MAX = 256 << 10
@@ -42,15 +45,24 @@ _WORD = re.compile(r"[\w.-]+")
 _MERGED = ("/bin", "/sbin", "/lib", "/lib64", "/var/run")
 _PACKAGED_UNITS = "/usr/lib/systemd/system"
 _SCRIPTS = (".py", ".sh", ".pl", ".rb", ".js", ".php", ".jar")
-_SETTINGS = (".conf", ".cfg", ".cnf", ".ini", ".toml", ".yaml", ".yml", "env")
+_ACCOUNT = re.compile(r"(?:user|uid|owner)[\s=:\"']+([a-z_][\w-]*)", re.IGNORECASE)
+_HOMES = ("/var/lib/*", "/var/spool/*", "/var/*", "/srv/*")
 _PACKAGED_AGENTS = tuple(f"/usr/lib/ocf/resource.d/{each}/" for each in ("pacemaker", "pacekeeper"))
+_OF_THE_SYSTEM = ("/var/lib", "/var/spool", "/var/lib/systemd", "/var/lib/misc", "/var/lib/dpkg")
+_MODULE_PREFIXES = ("python3-", "php", "ruby-", "node-")
 _INTERPRETERS = re.compile(r"(ba|da|z)?sh|env|flock|nice|sleep|true|python[\d.]*|perl|ruby[\d.]*|java|node(js)?")
 
 
 class FileList:
     """Collects the items of one primitive."""
 
-    def __init__(self, mount_points: Collection[str], node_names: Collection[str], excluded: Sequence[str]) -> None:
+    def __init__(
+        self,
+        mount_points: Collection[str],
+        node_names: Collection[str],
+        excluded: Sequence[str],
+        declaration: DataDeclaration | None = None,
+    ) -> None:
         """Start with an empty list. `mount_points` are the directories that the cluster mounts during a failover."""
         self._network_mounts = list(network_mounts())
         self._mount_points = mount_points
@@ -64,7 +76,12 @@ class FileList:
         self._guesses: dict[str, bool] = {}
         """For each listed path, whether it is a directory that only scripts mention."""
         self._written: set[str] = set()
-        self._words: set[str] = set()
+        self._declaration = declaration or DataDeclaration()
+        self._data: set[str] = set()
+        """The written paths whose content should survive a failover."""
+        self._requested: list[str] = []
+        self.words: set[str] = set()
+        """The words in the service's configuration files and scripts."""
         self.user = ""
         """The unprivileged user who runs the service."""
         self._system_paths: dict[str, bool] = {}
@@ -85,6 +102,7 @@ class FileList:
         """Add paths that the administrator has named. The rules for data and system files do not apply to them."""
         for path in sorted(glob.glob(pattern))[:_PATHS_MAX] or [pattern]:
             if os.path.isabs(path) and (resolved := self._resolve(path)):
+                self._requested.append(resolved)
                 self._add_content(resolved)
 
     def add_optional(self, path: str) -> None:
@@ -134,11 +152,6 @@ class FileList:
         elif not path.startswith(_PACKAGED_AGENTS):
             self._system_paths.setdefault(path, False)
 
-    def add_running_program(self, path: str) -> None:
-        """Require the package of a process's executable. A wrapper script may have started it."""
-        if self.is_system_path(path):
-            self._system_paths.setdefault(path, False)
-
     def is_script(self, path: str) -> bool:
         """Return whether an argument names a program for an interpreter."""
         if not os.path.isabs(path) or is_below(os.path.normpath(path), self._network_mounts):
@@ -165,21 +178,47 @@ class FileList:
         for path in filter(os.path.isdir, (f"/var/lib/{name}", f"/var/log/{name}")):
             self.add_written(path)
 
-    def add_written(self, path: str) -> None:
-        """Add a file or directory to which the service writes. Only the directory's owner and mode are compared."""
+    def add_written(self, path: str, *, is_data: bool = True) -> None:
+        """Add a file or directory to which the service writes. Only the directory's owner and mode are compared.
+
+        Without `is_data`, the path is known to be a log or PID file, which a failover need not keep.
+        """
         if is_below(path, VOLATILE):
             self.add_path(path)
             return
         if not (resolved := self._resolve(path)) or is_below(resolved, VOLATILE):
             return
-        if not may_be_database(resolved):  # The comparison of its tree reports it.
-            self._written.add(resolved)
+        self._written.add(resolved)
         is_reachable = not is_below(resolved, self._network_mounts)
         directory = resolved if not is_reachable or os.path.isdir(resolved) else os.path.dirname(resolved)
+        kept = resolved
         if is_below(directory, DATA) and not directory.startswith("/var/log/"):
-            directory = "/".join(directory.split("/")[:4])  # The service manages the subdirectories.
+            depth = 3 if is_below(directory, ["/var/mail"]) else 4
+            directory = "/".join(directory.split("/")[:depth])  # The service manages the subdirectories.
+            kept = resolved if directory in ("/var/lib", "/var/spool") else directory
         if directory != "/" and (not is_reachable or os.path.isdir(directory)):
             self.add(Item("data", directory, user=self.user))
+        is_persistent = is_below(kept, STATE) or not is_below(kept, DATA)
+        exists = not is_reachable or os.path.isdir(resolved) or os.path.isfile(resolved)
+        if is_data and is_persistent and exists and kept not in _OF_THE_SYSTEM:
+            self._data.add(kept)
+
+    def add_owned_directories(self, since: float) -> None:
+        """Add the directories of the service's user that have changed since the Unix time `since`.
+
+        This finds a default that no file mentions, such as /var/lib/mysql, and skips it once it is no longer used.
+        """
+        for path in (path for pattern in _HOMES for path in glob.glob(pattern)) if self._uid else ():
+            if not is_below(path, (*self._network_mounts, *self._mount_points, "/var/www")):
+                with suppress(OSError):
+                    status = os.lstat(path)
+                    if stat.S_ISDIR(status.st_mode) and status.st_uid == self._uid and was_modified(path, since):
+                        self.add_written(path)
+
+    @property
+    def _uid(self) -> int:
+        account = find_user(self.user) if self.user else None
+        return account.pw_uid if account else int(self.user) if self.user.isdecimal() else 0
 
     def add_path(self, path: str) -> None:
         """Add a path that a command line, a parameter or a file mentions, if the path exists."""
@@ -188,26 +227,27 @@ class FileList:
         self._seen.add((path, self._is_in_script))
         if is_below(path, VOLATILE):
             self.sockets.add(os.path.realpath(path) if path.startswith("/var/run/") else path)
-        elif path.endswith(".log") or is_below(os.path.normpath(path), self._network_mounts):
+        elif path.endswith((".log", ".pid")):
+            self.add_written(path, is_data=False)
+        elif is_below(os.path.normpath(path), self._network_mounts):
             self.add_written(path)
         elif not is_node_specific(path) and (resolved := self._resolve(path)):
             self._add_resolved(resolved)
 
     def _add_resolved(self, path: str) -> None:
-        if is_below(path, (*DATA, *self._network_mounts)):
-            if path not in DATA:
+        if is_below(path, (*DATA, *self._network_mounts)) or is_excluded(path, self._declaration.patterns):
+            if path not in DATA or path == "/var/mail":
                 self.add_written(path)
-        elif is_below(path, VOLATILE) or is_node_specific(path) or (is_shared_directory(path) and os.path.isdir(path)):
+        elif is_below(path, VOLATILE) or is_node_specific(path) or not os.path.exists(path):
             return
         elif self.is_system_path(path):
-            if os.path.exists(path):
-                self._system_paths.setdefault(path, False)
-        elif os.path.exists(path):
-            # A directory of an unprivileged user holds data, unless it is a web site.
+            self._system_paths.setdefault(path, False)
+        else:
             status = os.stat(path)
-            if is_data(path, status, status.st_uid if path.startswith("/var/www/") else 0):
+            # The owner of a web site need not be the server.
+            if is_written(path, status, status if is_below(path, ["/var/www"]) else None, self._uid):
                 self.add_written(path)
-            elif stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
+            elif stat.S_ISREG(status.st_mode) or (stat.S_ISDIR(status.st_mode) and not is_shared_directory(path)):
                 self._add_content(path)
 
     def _resolve(self, path: str) -> str:
@@ -235,14 +275,32 @@ class FileList:
         if item in self._items or len(self._items) > _PATHS_MAX:
             return
         self.add(item)
-        if is_below(path, self._network_mounts) or not (path.startswith("/etc/") or path.endswith(_SETTINGS)):
+        if is_below(path, self._network_mounts):
             return
-        tree = walk(path, self._is_unused, [*self._network_mounts, *self._mount_points])
-        for each, status in list(islice(tree, FILES_MAX)):
-            if stat.S_ISLNK(status.st_mode):
-                self.add_path(each)
-            elif stat.S_ISREG(status.st_mode) and (each == path or path.startswith("/etc/")):
-                self._follow_references(each)
+        if not path.startswith("/etc/") and os.path.isdir(path):
+            self._add_data_inside(path)
+        elif is_configuration(path):
+            tree = walk(path, self._is_unused, [*self._network_mounts, *self._mount_points])
+            for each, status in list(islice(tree, FILES_MAX)):
+                if stat.S_ISLNK(status.st_mode):
+                    self.add_path(each)
+                elif stat.S_ISREG(status.st_mode):
+                    self._follow_references(each)
+
+    def _add_data_inside(self, tree: str) -> None:
+        """Separate the data in an application's directory from its files, and read its top-level settings."""
+
+        def is_skipped(path: str) -> bool:
+            return path in self._written or is_excluded(path, (*self._excluded, *self._declaration.patterns))
+
+        top, uid, settings = os.stat(tree), self._uid, []
+        for path, status in islice(walk(tree, is_skipped, [*self._network_mounts, *self._mount_points]), FILES_MAX):
+            if path != tree and path not in self._requested and is_written(path, status, top, uid):
+                self.add_written(path)
+            elif stat.S_ISREG(status.st_mode) and os.path.dirname(path) == tree and is_configuration(path):
+                settings.append(path)
+        for path in settings:
+            self._follow_references(path)
 
     def _is_unused(self, path: str) -> bool:
         """Return whether a path has no effect. Debian enables the files in `*-available` with symbolic links."""
@@ -264,7 +322,9 @@ class FileList:
     def add_text(self, text: str) -> None:
         """Add the paths, host names and local ports that a text mentions outside comments."""
         text = _COMMENT.sub("", text)
-        self._words.update(_WORD.findall(text))
+        self.words.update(_WORD.findall(text))
+        for name in set(_ACCOUNT.findall(text)):
+            self.add_user(name)
         self.sockets.update(_LOCAL_PORT.findall(text))
         for path in _PATH.findall(text):
             self.add_path(path)
@@ -280,19 +340,39 @@ class FileList:
                     if directory in Path(path).read_text(encoding="utf-8", errors="replace").split():
                         self.add(Item("content", path))
 
-    def add_user(self, uid: int) -> None:
-        with suppress(KeyError):
-            if uid:
-                self.add(Item("user", pwd.getpwuid(uid).pw_name))
+    def add_user(self, name: str) -> None:
+        if (account := find_user(name)) and account.pw_uid:
+            self.add(Item("user", name))
 
-    def add_package_configuration(self, database: packages.Owners) -> None:
-        """Add the configuration directories of the service's packages."""
+    def add_package_directories(self, database: packages.Owners) -> None:
+        """Add the configuration, data and log directories of the service's packages."""
         owners = database.of(self._system_paths)
-        for package in dict.fromkeys(owners[each] for each in self._configured_by if each in owners):
-            for path in packages.configuration_paths(package):
-                is_default = os.path.dirname(path) in ("/etc/default", "/etc/sysconfig")
-                if is_default or (path.count("/") == 2 and not _is_of_other_server(path, package, database)):
+        names = {owners[each] for each in self._configured_by if each in owners}
+        for package, files in sorted(packages.files_of(names).items()):
+            for path in (each.path for each in files):
+                parent = os.path.dirname(path)
+                is_default = parent in ("/etc/default", "/etc/sysconfig")
+                is_top = parent in ("/etc", "/var/lib", "/var/spool", "/var/log") and path not in _OF_THE_SYSTEM
+                if is_default or (is_top and not _is_of_other_server(path, package, database)):
                     self.add_path(path)
+
+    def data(self, database: packages.Owners) -> dict[str, DataPlace]:
+        """Return the paths to which the service writes its data, and what a failover does with each."""
+        paths = sorted(each for each in self._data if each not in self._requested and each.isprintable())
+        outermost = [each for each in paths if self._data.isdisjoint(map(str, PurePath(each).parents))][:_PATHS_MAX]
+        packaged = database.of(outermost)
+        return {each: self._declaration.place_of(each, is_packaged=each in packaged) for each in outermost}
+
+    def software(self, database: packages.Owners) -> tuple[set[str], set[str]]:
+        """Return the packages that the service runs on, and the optional ones that it may use."""
+        owners = database.of(self._system_paths)
+        if not owners:
+            return set(), set()
+        own = {owners[path] for path, is_versioned in self._system_paths.items() if is_versioned and path in owners}
+        mentioned = {name for name in database.installed if {name, name.partition("-")[2]} & self.words}
+        optional = database.extensions(own)
+        modules = {name for name in mentioned if name.startswith(_MODULE_PREFIXES)}
+        return database.with_dependencies({*owners.values(), *optional, *modules}), optional | mentioned
 
     def finish(self, database: packages.Owners) -> list[Item]:
         """Return the list."""
@@ -304,7 +384,7 @@ class FileList:
                 self.add(Item("content", path))
         for name, address in hosts_entries().items():
             is_local = address.startswith(("127.", "::1", "fe00:", "ff0")) and "localhost" in name
-            if name in self._words and not (is_local or self._node_name.search(name)):
+            if name in self.words and not (is_local or self._node_name.search(name)):
                 self.add(Item("host", name))
         valid = [each for each in self._items if each.name.isprintable()]
         return [self._with_exclusions(each) for each in valid if not self._is_redundant(each)]
@@ -314,16 +394,20 @@ class FileList:
             return Item("package", item.name) in self._items
         if item.kind != "content":
             return False
-        # Outside /etc, the comparison of a tree skips its data directories.
+        # Outside /etc, a tree may be too large to compare, while a file in it is not.
         parents = map(str, PurePath(item.name).parents) if item.name.startswith("/etc/") else ()
         trees = (each for each in parents if not self._guesses.get(each))
-        return item.name in self._written or any(Item("content", each) in self._items for each in trees)
+        is_data = item.name in self._written and item.name not in self._requested
+        return is_data or any(Item("content", each) in self._items for each in trees)
 
     def _with_exclusions(self, item: Item) -> Item:
         if item.kind != "content":
             return item
-        inside: Iterable[str] = (each for each in (*self._mount_points, *self._written) if is_below(each, [item.name]))
-        excluded = (*self._excluded, *sorted(map(glob.escape, inside))[:_PATHS_MAX])
+        omitted = (*self._mount_points, *self._written.difference(self._requested))
+        inside = sorted(glob.escape(each) for each in omitted if is_below(each, [item.name]))[:_PATHS_MAX]
+        # SQLite keeps its journals next to the database.
+        journals = (f"{each}-{end}" for each in inside if each in self._data for end in ("wal", "shm", "journal"))
+        excluded = (*self._excluded, *self._declaration.patterns, *inside, *journals)
         return Item("content", item.name, excluded, is_guess=self._guesses.get(item.name, False))
 
 

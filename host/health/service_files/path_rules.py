@@ -1,4 +1,4 @@
-"""Decides which paths hold data, belong to the system, or rightly differ between nodes."""
+"""Decides which paths belong to the system, or rightly differ between nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import fnmatch
 import os
 import re
 import stat
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import lru_cache
 
 from ipc.system import start_guard_files
@@ -14,7 +14,10 @@ from ocf.lib.mount_sources import is_network
 from ocf.lib.mounts import is_within, read_mounts
 
 VOLATILE = ("/run", "/var/run", "/var/lock", "/tmp", "/var/tmp", "/proc", "/sys", "/dev")
-DATA = ("/var/lib", "/var/log", "/var/cache", "/var/spool", "/var/mail", "/var/backups")
+STATE = ("/var/lib", "/var/spool", "/var/mail")
+"""The directories that the Filesystem Hierarchy Standard reserves for persistent data."""
+DATA = (*STATE, "/var/log", "/var/cache", "/var/backups")
+SETTINGS = (".conf", ".cfg", ".cnf", ".ini", ".toml", ".yaml", ".yml", "env")
 _NODE_SPECIFIC = (
     *(f"/etc/{name}" for name in (
         "hostname", "hosts", "mailname", "machine-id", "resolv.conf", "fstab", "mtab", "localtime", "os-release",
@@ -24,11 +27,9 @@ _NODE_SPECIFIC = (
         "crypttab", "lvm", "mdadm", "mdadm.conf", "multipath", "default/grub*",
     )),
     "*/__pycache__", "*/.git", "*/lost+found", "*~", "*.swp", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.bak",
-    "*.orig", "*.log", "*.log.*", "*.pid", "*.lock", "*.sock", f"*/{start_guard_files.NAME}",
+    "*.bak[.-]*", "*.backup", "*.old", "*.save", "*.orig", "*.log", "*.log.[0-9]*", "*.pid",
+    f"*/{start_guard_files.NAME}",
 )  # fmt: skip
-_DATABASES = (".db", ".sqlite", ".sqlite3")
-_DATA_FILES = (*(each + end for each in _DATABASES for end in ("", "-wal", "-shm", "-journal")), ".rdb", ".aof", ".out")
-_DATA_NAMES = frozenset({"data", "uploads", "media", "log", "logs", "tmp", "temp", "cache", "var", "run", "sessions"})
 _SHARED = re.compile(
     r"/[^/]*|/(usr|var|home|mnt|media)/[^/]+|/usr/local/(s?bin|lib|lib64|libexec|share|etc|src)"
     r"|/etc/(\w+\.d|cron\.\w+|default|sysconfig|systemd(/\w+)?|ssl(/certs|/private)?|pki(/tls(/certs|/private)?)?"
@@ -51,11 +52,6 @@ def is_node_specific(path: str) -> bool:
     return is_excluded(path, _NODE_SPECIFIC)
 
 
-def split_paths(text: str) -> list[str]:
-    """Split the value of `files` or `exclude-files` at spaces and commas. A backslash escapes a space."""
-    return [each.replace("\\ ", " ") for each in re.findall(r"(?:\\ |[^\s,])+", text)]
-
-
 def is_excluded(path: str, patterns: tuple[str, ...]) -> bool:
     """Return whether a shell pattern matches a path or one of its parents."""
     return bool(patterns) and _compiled(patterns).match(path) is not None
@@ -67,22 +63,8 @@ def _compiled(patterns: tuple[str, ...]) -> re.Pattern[str]:
     return re.compile("|".join(map(fnmatch.translate, expanded)))
 
 
-def is_data(path: str, status: os.stat_result, tree_owner: int) -> bool:
-    """Return whether an entry in an application's directory holds data, judging by its name and owner."""
-    if _is_never_data(path):
-        return False
-    if stat.S_ISDIR(status.st_mode):
-        return os.path.basename(path) in _DATA_NAMES or status.st_uid not in (0, tree_owner)
-    return path.endswith(_DATA_FILES)
-
-
-def may_be_database(path: str) -> bool:
-    """Return whether a file of an application has the name of an SQLite database."""
-    return path.endswith(_DATABASES) and not _is_never_data(path)
-
-
-def _is_never_data(path: str) -> bool:
-    return path.startswith("/etc/") or "/site-packages/" in path or "/node_modules/" in path
+def is_configuration(path: str) -> bool:
+    return path.startswith("/etc/") or path.endswith(SETTINGS)
 
 
 def token_pattern(words: Collection[str]) -> str:
@@ -97,12 +79,12 @@ def network_mounts() -> dict[str, str]:
 
 
 def walk(
-    root: str, is_skipped: Callable[[str], bool], boundaries: Sequence[str]
+    root: str, is_skipped: Callable[[str], bool], boundaries: Collection[str], skipped: list[str] | None = None
 ) -> Iterator[tuple[str, os.stat_result]]:
     """Yield the files, links and directories of a tree, without following links. Raises OSError.
 
-    Data files other than databases are omitted. Data directories are yielded, but not entered. `boundaries` are
-    not even accessed.
+    `is_skipped` is asked again before a directory is entered. `boundaries` are not even accessed. The omitted
+    directories are appended to `skipped`.
     """
     try:
         top = os.lstat(root)
@@ -111,22 +93,19 @@ def walk(
     yield root, top
     is_requested = is_node_specific(root)
     pending = [root] if stat.S_ISDIR(top.st_mode) else []
-    for directory in pending:
+    for directory in (each for each in pending if each == root or not is_skipped(each)):
         with os.scandir(directory) as entries:
             for entry in entries:
-                if entry.path in boundaries or is_skipped(entry.path):
-                    continue
-                if not is_requested and is_node_specific(entry.path):
+                path = entry.path
+                if path in boundaries or is_skipped(path) or (not is_requested and is_node_specific(path)):
+                    if skipped is not None and (path in boundaries or entry.is_dir(follow_symlinks=False)):
+                        skipped.append(path)
                     continue
                 try:
                     status = entry.stat(follow_symlinks=False)
                 except FileNotFoundError:
                     continue
-                holds_data = is_data(entry.path, status, top.st_uid)
                 if stat.S_ISDIR(status.st_mode):
-                    yield entry.path, status
-                    pending += () if holds_data else (entry.path,)
-                elif (stat.S_ISLNK(status.st_mode) and not holds_data) or (
-                    stat.S_ISREG(status.st_mode) and (not holds_data or may_be_database(entry.path))
-                ):
-                    yield entry.path, status
+                    pending.append(path)
+                if stat.S_IFMT(status.st_mode) in (stat.S_IFDIR, stat.S_IFLNK, stat.S_IFREG):
+                    yield path, status

@@ -1,4 +1,7 @@
-"""Fills a primitive's file list from its systemd unit, its agent's parameters and its running processes."""
+"""Fills a primitive's file list from its systemd unit and its agent's parameters.
+
+The service's processes are not examined, so that the list is the same under any load and on a stopped node.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,18 @@ from pathlib import Path
 
 from host.health.failover.node_facts import Listener
 from host.health.failover.requirements import PROGRAM_S
-from host.health.failover.units import Unit, command_lines, environment_files, has_own_files, read_units
-from host.health.service_files.items import Item
+from host.health.failover.units import (
+    Unit,
+    command_lines,
+    environment_files,
+    has_own_files,
+    read_units,
+    started_at,
+    words_of,
+)
+from host.health.service_files.items import FILES_MAX, Item
 from host.health.service_files.listing import FileList
+from host.health.service_files.path_rules import is_node_specific, is_shared_directory
 from ipc.system.programs import run_program
 from ocf.lib import process_table
 from ocf.lib.process_table import ProcessInfo
@@ -23,31 +35,17 @@ from ocf.lib.run_program import SYSTEM_PATH
 PROGRAM_PARAMETERS = ("binfile", "binary", "bin", "client_bin", "client_binary", "pgctl", "psql", "httpd")
 CONFIGURATION_PARAMETERS = ("config", "configfile", "conffile", "config_file")
 _WRITTEN_PARAMETER = re.compile(r"data|log|pid|state|socket|lock|tmp|run|^directory$")
+DATA_PARAMETERS = ("datadir", "pgdata", "data_dir")
 _UNIT_DIRECTORIES = ("/etc/systemd/system", "/etc/systemd/system.control")
 _MANAGED_DIRECTORIES = {
     "StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "CacheDirectory": "/var/cache",
     "RuntimeDirectory": "/run",
 }  # fmt: skip
-_PROCESSES_MAX = 8
-_DESCRIPTORS_MAX = 200
-_MODULE = re.compile(r"/usr/lib(64|/[\w-]+-linux-\w+)?/(?!gconv/|security/|[\w-]+-linux-\w+/)[^/]+/.+")
 _PRIVILEGED_PORTS = 1024
 
 
 class RunningSystem:
-    """The processes and listening sockets of this node, read once and only if needed."""
-
-    @cached_property
-    def _by_unit(self) -> dict[str, list[ProcessInfo]]:
-        found: dict[str, list[ProcessInfo]] = {}
-        for process in process_table.scan():
-            if unit := _unit_of(process):
-                found.setdefault(unit, []).append(process)
-        return found
-
-    def processes(self, unit: str) -> list[ProcessInfo]:
-        """Return a unit's oldest processes. The later ones are workers or short jobs."""
-        return sorted(self._by_unit.get(unit, ()), key=lambda each: each.started)[:_PROCESSES_MAX]
+    """The listening sockets of this node, read once and only if needed."""
 
     @cached_property
     def servers(self) -> dict[str, str]:
@@ -66,29 +64,31 @@ def _unit_of(process: ProcessInfo) -> str:
     return found[1] if found else ""
 
 
-def add_unit(files: FileList, unit: Unit, system: RunningSystem) -> None:
-    """Add a unit's own files, environment files and commands, and what its processes use."""
+def add_unit(files: FileList, unit: Unit) -> None:
+    """Add a unit's own files, environment files, directories and commands."""
     name, fragment = unit["Id"][0], unit.get("FragmentPath", [""])[0]
     for directory in _UNIT_DIRECTORIES:
         files.add_optional(f"{directory}/{name}.d")
     files.add_optional(f"{_UNIT_DIRECTORIES[0]}/{name}")
     if fragment and not fragment.startswith("/run/"):
         files.add_unit_file(fragment)
-    for path in (word for line in unit.get("DropInPaths", ()) for word in line.split()):
+    for path in words_of(unit, "DropInPaths"):
         files.add_path(path)
     for path, _ in environment_files(unit):
         files.add_environment_file(path)
-    if has_own_files(unit) or unit.get("DynamicUser") == ["yes"]:
-        return
-    user = unit.get("User", [""])[0]
-    files.user = "" if user in ("root", "0") else user
     for key, base in _MANAGED_DIRECTORIES.items():  # systemd creates these directories at each start.
-        files.exclude(f"{base}/{each}" for line in unit.get(key, ()) for each in line.split())
-    for path in (word.lstrip("-+") for line in unit.get("ReadWritePaths", ()) for word in line.split()):
-        if not path.startswith("/etc/"):  # Some servers may rewrite their configuration.
-            files.add_written(path)
-    for process in system.processes(name):
-        _add_process(files, process)
+        files.exclude(f"{base}/{each}" for each in words_of(unit, key))
+    for each in words_of(unit, "StateDirectory"):
+        files.add_written(f"/var/lib/{each}")
+    if has_own_files(unit):
+        return
+    user = "" if unit.get("DynamicUser") == ["yes"] else unit.get("User", [""])[0]
+    files.user = "" if user in ("root", "0") else user
+    files.add_user(files.user)
+    files.add_owned_directories(started_at(unit))
+    for path in (word.lstrip("-+") for word in words_of(unit, "ReadWritePaths")):
+        if not path.startswith("/etc"):  # Some servers may rewrite their configuration.
+            files.add_written(path, is_data=not is_shared_directory(path) or path.count("/") > 1)
     directory = unit.get("WorkingDirectory", [""])[0].lstrip("!-")
     if os.path.isabs(directory):
         files.add_application(directory)
@@ -112,23 +112,6 @@ def _add_command(files: FileList, program: str, arguments: Sequence[str], direct
     files.add_text(" ".join(arguments))
 
 
-def _add_process(files: FileList, process: ProcessInfo) -> None:
-    files.add_user(process.uid() or 0)
-    program = process.program()
-    files.add_running_program(program)
-    for line in process.memory_map().splitlines():
-        path = "/" + line.partition(" /")[2].removesuffix(" (deleted)")
-        # The package manager installs the libraries of a packaged program, but not its optional modules.
-        if ".so" in path and (_MODULE.fullmatch(path) or not files.is_system_path(program)):
-            files.add_path(path)
-    with suppress(OSError):
-        for number in os.listdir(process.path("fd"))[:_DESCRIPTORS_MAX]:
-            path = process.link(f"fd/{number}")
-            with suppress(OSError):  # The mode of the link shows how the file was opened.
-                if os.path.isabs(path) and os.lstat(process.path(f"fd/{number}")).st_mode & stat.S_IWUSR:
-                    files.add_written(path.removesuffix(" (deleted)"))
-
-
 def add_parameters(files: FileList, given: Mapping[str, str], packaged: Sequence[Unit]) -> None:
     """Add the paths in an agent's parameters. `packaged` are the distribution's units for the same server."""
     for name, value in sorted(given.items(), key=lambda pair: not _WRITTEN_PARAMETER.search(pair[0])):
@@ -139,17 +122,32 @@ def add_parameters(files: FileList, given: Mapping[str, str], packaged: Sequence
         elif name == "workdir":
             files.add_application(value)
         elif _WRITTEN_PARAMETER.search(name):
-            files.add_written(value)
+            files.add_written(value, is_data=name in DATA_PARAMETERS)
         else:
             if packaged and name in CONFIGURATION_PARAMETERS and value.startswith("/etc/"):
                 files.add_path(os.path.dirname(value))
             files.add_path(value)
+    files.add_user(given.get("pgdba") or given.get("user", ""))
     for word in given.get("cmdline_options", "").split():
         if files.is_script(word):
             files.add_program(word)
     has_own_configuration = not given.keys().isdisjoint((*CONFIGURATION_PARAMETERS, "pgdata"))
     for fragment in (path for each in packaged for path in each.get("FragmentPath", ())):
         files.add_packaged_unit(fragment, has_configuration=not has_own_configuration)
+
+
+def add_open_files(files: FileList, units: Collection[str]) -> None:
+    """Add the files that the units' processes have open for writing at this moment.
+
+    Only the wizard uses this, to ask for a declaration. A health check must not depend on the moment.
+    """
+    for process in (each for each in process_table.scan() if _unit_of(each) in units):
+        with suppress(OSError):
+            for number in os.listdir(process.path("fd"))[:FILES_MAX]:
+                path = process.link(f"fd/{number}")
+                with suppress(OSError):  # The mode of the link shows how the file was opened.
+                    if os.path.isabs(path) and os.lstat(process.path(f"fd/{number}")).st_mode & stat.S_IWUSR:
+                        files.add_written(path, is_data=int(number) > 2 and not is_node_specific(path))
 
 
 def add_local_servers(files: FileList, system: RunningSystem, managed: Collection[str]) -> None:

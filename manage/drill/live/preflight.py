@@ -24,7 +24,7 @@ from manage.drill import remediation_advice
 from manage.drill.failover_forecast import Forecaster, Loss, abbreviated_list, promotion_risk
 from manage.drill.forecast_inputs import Evidence
 from manage.replication.replica_sync_state import Replica, Sync
-from manage.status.failover_readiness import start_risks
+from manage.status.failover_readiness import LOCAL_DATA, start_risks
 from pengine.constants import STOPPED
 from pengine.explain.availability_types import Service
 from pengine.working_set.cluster_model import Cluster, Node, Resource
@@ -107,8 +107,9 @@ def node_readiness(
         *(promotion_risk(fate, each)[0] for fate, each in risky if each.sync is Sync.ASYNCHRONOUS),
         *_fencing_objections(document, test, mark),
     ]
-    starts = ((each.resource, each.node) for fate in loss.fates for each in fate.arrivals if each.task == "start")
+    starts = [(each.resource, each.node) for fate in loss.fates for each in fate.arrivals if each.task == "start"]
     is_unready = any(start_risks(evidence.failover, starts))
+    objections += (remedy.after(text) for text, remedy in start_risks(evidence.failover, starts, {LOCAL_DATA}))
     fences = cluster.options.fencing_enabled
     assured = [
         f"all nodes are online ({abbreviated_list(present.nodes, 8)})",

@@ -20,6 +20,7 @@ pytestmark = [
 SHOP = r"""
 mkdir -p /opt/shop/uploads /etc/shop /var/log/shop; chown shop /var/log/shop; cd /etc/systemd/system
 echo TOKEN=confidential >/etc/shop/env; chmod 600 /etc/shop/env; echo picture >/opt/shop/uploads/1
+chown shop /opt/shop/uploads; mkdir /opt/shop/cache; touch /opt/shop/cache/__init__.py /opt/shop/Gemfile.lock
 head -c 5000000 /dev/urandom >/opt/shop/model.bin
 echo 'import os, time; log = open(os.path.join("/var", "log", "shop", "out"), "a"); time.sleep(9999)' \
   >/opt/shop/server.py
@@ -74,7 +75,12 @@ def test_files_are_compared_copied_and_checked_before_a_failover(engine):
         assert "cannot run on node2" in site.ask("crm resource copy-files app --from node2", "node2")
         site.do("test -e /etc/systemd/system/shop.service; crm -w resource start app")
         site.do("test ! -e /opt/shop; crm resource copy-files app; test ! -e /opt/shop/uploads/1", "node2")
+        site.do("test -e /opt/shop/cache/__init__.py -a -e /opt/shop/Gemfile.lock", "node2")
         site.do("crm resource diff-files app; crm resource cleanup")
+        assert "/opt/shop/uploads is on the local disk of node1" in health(site)[1]
+        for command in ("resource move app node2", "node standby node1", "--dry-run cluster rolling-restart"):
+            assert re.search("without its data.*status 1", site.ask(f"crm {command}; echo status $?"), re.DOTALL)
+        site.do("crm resource meta app set disposable-data /opt/shop/uploads")
         assert site.assert_ready_to_fail_over()["failover"][0]["state"] == "ready"
 
         site.do("echo TOKEN=outdated >/etc/shop/env; touch /etc/shop/extra; rm -r /var/log/shop", "node2")

@@ -2,10 +2,10 @@
 
 import pytest
 
-from host.health.not_ready_attribute import UNREADY_ACTIVE, mark_ready, publish_readiness, updated_entries
+from host.health.not_ready_attribute import mark_ready, publish_readiness, updated_entries
 from host.health.runner import read_state
 from manage.cib_backend import LiveBackend
-from manage.status.failover_readiness import DIFFERENCE, FailoverReason, ServiceFailover
+from manage.status.failover_readiness import DIFFERENCE, UNREADY_ACTIVE, FailoverReason, ServiceFailover
 from tests.unit.fake_nodes import FakeNodes
 
 ADDED, KEPT, REMOVED = (True, True), (False, True), (False, False)

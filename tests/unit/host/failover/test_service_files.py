@@ -2,12 +2,17 @@
 
 import os
 import shutil
+import sqlite3
+import struct
 import tarfile
+from contextlib import closing
+from functools import partial
 
 import pytest
 
-from host.health.service_files import collection, examination, listing, packages, path_rules
+from host.health.service_files import collection, data_directories, examination, listing, packages, path_rules
 from host.health.service_files.copying import copy_files, plan_copy
+from host.health.service_files.data_directories import DataDeclaration
 from host.health.service_files.differences import Difference, compare, file_with_fixed_address, summarised
 from host.health.service_files.examination import Examiner
 from host.health.service_files.items import Examined, Item, Question, State
@@ -20,9 +25,12 @@ NAMES, ADDRESSES = ["n1", "n2"], ["10.0.0.1", "10.0.0.2"]
 @pytest.fixture
 def app(tmp_path, monkeypatch):
     """An application's directory. The temporary directory counts as an ordinary one, and its owner as root."""
-    monkeypatch.setattr(
-        listing, "is_data", lambda path, status, owner: path_rules.is_data(path, status, owner or os.getuid())
-    )
+
+    def is_written(path, status, tree, uid):
+        return data_directories.is_written(path, status, tree or tmp_path.stat(), uid or os.getuid())
+
+    monkeypatch.setattr(listing, "is_written", is_written)
+    monkeypatch.setattr(listing, "STATE", (f"{tmp_path}/var",))
     monkeypatch.setattr(listing, "VOLATILE", ("/run", "/proc", "/dev"))
     monkeypatch.setattr(listing, "DATA", (f"{tmp_path}/var",))
     (root := tmp_path / "app").mkdir()
@@ -77,25 +85,51 @@ def test_content_mode_links_and_missing_directories_differ(app):
     assert not any("two" in each.text or not each.can_copy for each in found.values())
 
 
-def test_data_and_node_specific_files_are_not_compared(app):
-    names = (
-        "uploads/picture",
-        "__pycache__/a.pyc",
-        "shop.sqlite3-wal",
-        "shop.log",
-        "n1.pem",
-        "local/own",
-        "server.py~",
-    )
-    for name in names:
-        (app / name).parent.mkdir(exist_ok=True)
+def test_only_node_specific_files_are_skipped_and_skipped_directories_are_named(app):
+    skipped = ("__pycache__/a.pyc", ".git/HEAD", "shop.log", "n1.pem", "local/own", "server.py~")
+    compared = ("web/cache/__init__.py", "vendor/psr/log/Logger.php", "Gemfile.lock", "data/rates.db")
+    for name in (*skipped, *compared):
+        (app / name).parent.mkdir(parents=True, exist_ok=True)
         (app / name).write_text("one")
 
     def edit():
-        for name in (*names, "written-when-active"):
+        for name in (*skipped, *compared, "written-when-active"):
             (app / name).write_text("two")
 
-    assert changes(Item("content", str(app), (f"{app}/loc*",)), edit) == {}
+    item = Item("content", str(app), (f"{app}/loc*",))
+    assert set(changes(item, edit)) == set(compared)
+    assert [os.path.basename(each) for each in states(item)[item].skipped] == [b".git", b"local"]
+
+
+def test_an_acl_differs_although_the_mode_is_equal(app):
+    (key := app / "key").touch(0o640)
+    entries = ((1, 6, -1), (2, 4, 4321), (4, 0, -1), (16, 4, -1), (32, 0, -1))
+    try:
+        os.setxattr(key, "system.posix_acl_access", b"\2\0\0\0" + b"".join(struct.pack("<HHi", *e) for e in entries))
+    except OSError:
+        pytest.skip("the temporary directory has no ACLs")
+    found = changes(Item("content", str(app)), lambda: os.removexattr(key, "system.posix_acl_access"))
+    assert found["key"].text.endswith("0640 with the ACL group::---,user:4321:r--")
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "is_harmless"),
+    [("a.conf", "# note\n\nport 1\n", True), ("a.conf", "#port 1\n", False), ("a.conf", "#include b\nport 1\n", False),
+     ("a.css", "#id {}\nport 1\n", False)],
+)  # fmt: skip
+def test_only_comments_in_settings_are_harmless(app, name, text, is_harmless):
+    (app / name).write_text("port 1\n")
+    found = changes(Item("content", str(app)), lambda: (app / name).write_text(text))[name]
+    assert (found.is_harmless, found.can_copy) == (is_harmless, True)
+
+
+@pytest.mark.parametrize(("compiled_at", "is_harmless"), [(200, True), (50, False)])
+def test_a_compiled_table_may_differ_unless_it_is_older_than_its_source(app, compiled_at, is_harmless):
+    (app / "map.conf").write_text("a b\n")
+    (table := app / "map.conf.db").write_bytes(b"\0one")
+    os.utime(app / "map.conf", (100, 100))
+    found = changes(Item("content", str(app)), lambda: (table.write_bytes(b"\0two"), os.utime(table, (0, compiled_at))))
+    assert found["map.conf.db"].is_harmless is is_harmless
 
 
 @pytest.mark.parametrize(
@@ -148,7 +182,7 @@ def test_a_long_answer_is_fetched_in_parts(app, monkeypatch):
         return type("Output", (), {"out": b"".join(lines), "code": 0})
 
     monkeypatch.setattr(collection, "inspect_node", inspect)
-    found = collection._ask(None, question, collection._decoded, "n2")  # noqa: SLF001
+    found = collection._ask(None, question, partial(collection._decoded, Examined), "n2")  # noqa: SLF001
     assert [list(found[each].states) for each in question.items] == [
         [os.fsencode(each.name)] for each in question.items
     ]
@@ -254,15 +288,41 @@ def test_network_and_storage_configuration_is_node_specific(path):
     assert path_rules.is_node_specific(path)
 
 
-def test_a_local_database_is_reported_but_not_copied_unless_it_never_changes(app):
-    for name in ("orders.db", "countries.sqlite"):
-        (app / name).write_text("one")
-    files = FileList((), NAMES, ())
-    files.add_written(f"{app}/orders.db")
-    files.add_application(str(app))
-    (item,) = (each for each in files.finish(packages.Owners()) if each.kind == "content")
-    (found,) = changes(item, (app / "orders.db").unlink).values()
-    assert (found.can_copy, "orders.db is a database on the local disk of n1" in found.text) == (False, True)
+def data_of(app, **declared):
+    files = FileList((), NAMES, (), DataDeclaration(**declared))
+    files.add_program(f"{app}/server.py")
+    trees = [each for each in files.finish(packages.Owners()) if each.name == str(app) and each.kind == "content"]
+    compared = {os.path.basename(path).decode() for path in states(*trees)[trees[0]].states}
+    return {os.path.basename(path): place for path, place in files.data(packages.Owners()).items()}, compared
+
+
+def test_data_is_recognised_by_evidence_and_is_not_compared(app):
+    with closing(sqlite3.connect(app / "orders")) as database:
+        database.execute("CREATE TABLE orders (id)")
+    (app / "orders-wal").touch()
+    (app / "incoming").mkdir()
+    (app / "incoming").chmod(0o777)
+    (app / "incoming/file").touch()
+    (app / "uploads").mkdir()
+    assert data_of(app) == ({"orders": "local", "incoming": "local"}, {"app", "server.py", "uploads"})
+
+
+@pytest.mark.parametrize("place", ["shared", "replicated", "disposable"])
+def test_declared_data_is_not_left_behind(app, tmp_path, place):
+    (spool := tmp_path / "spool").mkdir()
+    spool.chmod(0o777)
+    (app / "server.py").write_text(f"SPOOL = '{spool}'")
+    assert data_of(app)[0] == {"spool": "local"}
+    assert data_of(app, **{place: (str(spool),)})[0] == {"spool": place}
+
+
+def test_a_packaged_directory_needs_a_declaration_once_it_has_data(tmp_path):
+    (tmp_path / "temporary").mkdir()
+    (tmp_path / "lock").touch()
+    assert DataDeclaration().place_of(str(tmp_path), is_packaged=True) == "empty"
+    (tmp_path / "temporary/dump").write_text("data")
+    assert DataDeclaration().place_of(str(tmp_path), is_packaged=True) == "local"
+    assert DataDeclaration([f"{tmp_path}/temporary"]).place_of(str(tmp_path), is_packaged=False) == "empty"
 
 
 def test_a_package_does_not_claim_the_directory_of_another_server(tmp_path, monkeypatch):
@@ -270,9 +330,10 @@ def test_a_package_does_not_claim_the_directory_of_another_server(tmp_path, monk
     (tmp_path / "apache2.service").touch()
     owners = {"/usr/lib/php.service": "php", f"{tmp_path}/apache2.service": "apache2"}
     monkeypatch.setattr(packages, "_owners", lambda paths: owners)
-    monkeypatch.setattr(packages, "configuration_paths", lambda name: ["/etc/apache2", "/etc/php"])
+    installed = [packages.PackageFile(each, "", 0) for each in ("/etc/apache2", "/etc/php")]
+    monkeypatch.setattr(packages, "files_of", lambda names: {"php": installed})
     files, added = FileList((), NAMES, ()), []
     monkeypatch.setattr(files, "add_path", added.append)
     files.add_unit_file("/usr/lib/php.service")
-    files.add_package_configuration(packages.Owners())
+    files.add_package_directories(packages.Owners())
     assert added == ["/etc/php"]
