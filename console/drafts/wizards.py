@@ -28,7 +28,7 @@ from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all
 from manage.wizards.descriptions import format_default
 from manage.wizards.parameter_types import KINDS
 from manage.wizards.postgresql_checks import Checked
-from manage.wizards.preflight import remove_outdated
+from manage.wizards.preflight import apply_findings
 
 _RARE = ("broadcast", "iflabel", "nic")
 """Parameters that are collapsed by default."""
@@ -131,7 +131,7 @@ def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str], ch
         nodes = copy.node_names()
         filled = fill(wizard, wizard_values(wizard, given, nodes), nodes, uses_secrets=checked is not None)
         apply_wizard(copy, filled)
-        remove_outdated(copy, checked or Checked())
+        apply_findings(copy, checked or Checked())
     except WizardError as error:
         raise Failure(exit_codes.DATA_ERROR, error.problems[0], error.problems[1:]) from None
 

@@ -49,6 +49,12 @@ class Checked(Struct, frozen=True):
     warnings: tuple[str, ...] = ()
     outdated_ids: tuple[str, ...] = ()
     """The configuration objects that an earlier database with the same resource ID has left behind."""
+    notes: tuple[str, ...] = ()
+    """What the checks have found or decided, without any need to act."""
+    agents: dict[str, str] = {}
+    """The unit that replaces an umbrella unit, by resource ID."""
+    checked_addresses: dict[str, str] = {}
+    """The detected `check_tcp`, by resource ID."""
 
 
 def check_local_node(query: PreflightQuery) -> Preflight:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from manage.actions.new_secrets import can_store_secrets
+from manage.actions.resource_parameters import find_resource, set_parameter
 from manage.cib_backend import Backend
 from manage.configuration.working_copy import WorkingCopy
 from manage.wizards.arguments import FilledWizard
@@ -28,7 +29,11 @@ def check_nodes(backend: Backend, copy: WorkingCopy, filled: FilledWizard) -> Ch
     return check_database(copy, filled.texts["id"])
 
 
-def remove_outdated(copy: WorkingCopy, checked: Checked) -> None:
-    """Delete the objects that the checks found to be outdated."""
+def apply_findings(copy: WorkingCopy, checked: Checked) -> None:
+    """Add the settings that the checks have detected, and delete the objects that they found to be outdated."""
+    for name, unit in checked.agents.items():
+        copy.document.set_attribute(find_resource(copy, name), "type", unit)
+    for name, addresses in checked.checked_addresses.items():
+        set_parameter(copy, find_resource(copy, name), "instance_attributes", "check_tcp", addresses)
     if found := [name for name in checked.outdated_ids if copy.find(name) is not None]:
         copy.delete(found)

@@ -41,7 +41,7 @@ def _given(context: Context, *names: str) -> _AlreadyQuoted:
     return _AlreadyQuoted(" ".join(f"{name}={_quoted(context[name])}" for name in names if context[name] != ""))
 
 
-def _unit_resources(identifier: str, units: str) -> list[tuple[str, str]]:
+def unit_resources(identifier: str, units: str) -> list[tuple[str, str]]:
     """Return the resource ID and name of each unit. The first service is the application, and gets `identifier`."""
     names = unit_names(units)
     main = next((each for each in names if unit_name(each).endswith(".service")), names[0])
@@ -65,7 +65,7 @@ def _environment(finalize: Callable[[object], str] | None) -> Environment:
         finalize=finalize,
     )
     policy = _AlreadyQuoted(" ".join(map("=".join, RECOVERY_POLICY.items())))
-    environment.globals.update(given=_given, pairs=pairs, unit_resources=_unit_resources, recovery_policy=policy)
+    environment.globals.update(given=_given, pairs=pairs, unit_resources=unit_resources, recovery_policy=policy)
     return environment
 
 

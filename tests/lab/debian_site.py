@@ -1,6 +1,8 @@
 """Realistic test machines with systemd, unmodified Debian packages and the Pacekeeper package."""
 
+import re
 import shutil
+import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -12,11 +14,18 @@ from lab.namespaces.lab import Lab
 from lab.testbed.journal import double_starts, read
 from lab.testbed.systemd_node import BARE, SystemdNode, unavailable
 from tests.lab import debian_13, debian_package, shared_install
+from tests.lab.containers import download
 from tests.lab.plain_site import DEADTIME_S, PlainSite, init_line
 
 _AS_INSTALLED = "rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update"
 """Lets packages start services, which container images prevent, and disables the slow man-db update."""
 
+_ADD_PACKAGES = """
+printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
+echo 'postfix postfix/main_mailer_type select Local only' | debconf-set-selections
+DEBIAN_FRONTEND=noninteractive dpkg --force-unsafe-io --install /lab/packages/*.deb
+rm /usr/sbin/policy-rc.d
+"""
 _SSH = """\
 install -d -m 700 .ssh; cp /lab/id_rsa .ssh; cp /lab/id_rsa.pub .ssh/authorized_keys
 echo 'StrictHostKeyChecking accept-new' >.ssh/config
@@ -52,6 +61,14 @@ class Site(PlainSite):
         """Copy a file to the shared directory and return its path on the nodes."""
         shutil.copy(file, self.lab.directory)
         return f"/lab/{file.name}"
+
+    def add_packages(self, *wanted: str) -> None:
+        """Install Debian packages that the host lacks on every node, without starting their services."""
+        simulation = ["apt-get", "--simulate", "--no-install-recommends", "install", *wanted]
+        output = subprocess.run(simulation, capture_output=True, text=True, check=False).stdout
+        (directory := self.lab.directory / "packages").mkdir()
+        download(directory, *{*wanted, *re.findall(r"(?m)^Inst (\S+)", output)})
+        self.everywhere(_ADD_PACKAGES)
 
     def allow_ssh(self) -> None:
         """Allow root to use ssh between all nodes. `packages` must include openssh-server."""

@@ -104,7 +104,9 @@ def prepare(
     if checked.problems and not (force or session.force):
         text = f"{wizard.name}: nothing was changed. Correct these problems, or add 'force' to ignore them"
         raise CommandError(text, tuple(f"  {each}" for each in checked.problems))
-    preflight.remove_outdated(session.copy, checked)
+    preflight.apply_findings(session.copy, checked)
+    for note in checked.notes:
+        session.info(note)
     for doubt in (*checked.problems, *checked.warnings, *filled.warnings()):
         session.warning(doubt)
     return filled, text_of(session.copy, changed_objects(session.copy), session.style)

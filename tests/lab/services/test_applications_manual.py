@@ -113,7 +113,7 @@ def set_up_both_services(site: Site) -> None:
     prepare_node(site, "node2")
     site.do(APPLICATION + CERTIFICATE, "node2")
     shop = [
-        block("applications.md", "stop the application and configure HAProxy"),
+        block("applications.md", "On node1, configure HAProxy"),
         block("applications.md", "Create the service on node1"),
         block("applications.md", "Install this hook there"),
     ]
