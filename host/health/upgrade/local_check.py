@@ -12,6 +12,8 @@ from cib.document import Document
 from crmd.client import ClientError
 from crmd.recorded.fencer_adapter import bmc_faults, devices_of
 from heartbeat.preflight_checks import next_boot_errors
+from host.health.failover.local_checks import check_local_node
+from host.health.failover.node_facts import Scope
 from host.health.upgrade.agents import about_agents, about_boot_addresses
 from host.health.upgrade.default_monitors import about_default_monitors
 from host.health.upgrade.on_nodes import NOT_RUN
@@ -21,6 +23,7 @@ from host.health.upgrade.user_access import about_user_access
 from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
 from ipc.version import VERSION
+from lrmd.execution_outcome import printable
 from manage.actions.maintenance_end import steps_when_managed
 from manage.change.ticket_risks import about_overlaps
 from manage.cib_backend import Backend, own_name
@@ -33,6 +36,8 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.status.conditions import cluster_of
 from manage.status.health_check_results import by_severity
 from manage.status.health_finding import RISK, UNSEEN, WELL, WRONG, Finding
+from pengine.constants import CLONE
+from pengine.working_set.cluster_model import Cluster, Node
 from pengine.working_set.nodes import find_node
 from stonith.host_mapping import may_fence
 
@@ -84,6 +89,7 @@ def _findings(backend: Backend, document: Document, name: str, deadline: float) 
     yield from about_boot_addresses(document, node)
     yield from about_systemd_units(cluster, node)
     yield from about_agents(document, cluster, node, deadline)
+    yield from _about_local_data(cluster, node, deadline)
     yield from about_default_monitors(cluster, node, deadline)
 
 
@@ -118,3 +124,18 @@ def about_sbd_for_remote_nodes(document: Document) -> Iterator[Finding]:
             summary = f"the installed version would not fence the remote node {name} with SBD"
             remedy = advise("Add a power fence device for the node", "crm cluster fence-setup")
             yield Finding.of(WRONG, "upgrade.fence-device", summary, remedy=remedy, node=name)
+
+
+def _about_local_data(cluster: Cluster, node: Node, deadline: float) -> Iterator[Finding]:
+    running = {each.base_id: each.outermost().id for each in node.running if each.top().kind < CLONE}
+    for part in check_local_node(cluster, node, deadline, Scope(sorted(running))) if running else ():
+        for name, facts in part.resources.items():
+            if paths := [path for path, place in facts.data.items() if place == "local"]:
+                yield Finding.of(
+                    RISK,
+                    "upgrade.local-data",
+                    f"the installed version refuses a planned move of {name}",
+                    f"its data in {printable(', '.join(paths))} would stay on {node.name}",
+                    remedy=advise("Share, replicate or declare the data", "crm help manual applications"),
+                    resources=(running[name],),
+                )

@@ -9,6 +9,7 @@ import pytest
 from crmd.messages import FilesChanged
 from heartbeat import systemd_unit
 from heartbeat.preflight_checks import check_node_options
+from host.health.failover.node_facts import NodeFacts, ResourceFacts
 from host.health.upgrade import local_check, supported_releases
 from host.health.upgrade.on_nodes import obstacles
 from ipc.files.executor_state import active_resources, running_parameters
@@ -69,6 +70,12 @@ def test_a_remote_node_that_relies_on_sbd_is_critical(hosts, named):
     for line in ("node 1: n1", "primitive far ocf:pacemaker:remote", f"primitive sbd stonith:fence_sbd {hosts}"):
         copy.enter(line)
     assert [each.node for each in local_check.about_sbd_for_remote_nodes(copy.document)] == named
+
+
+def test_undeclared_data_is_named(nodes, monkeypatch):
+    facts = NodeFacts({"web": ResourceFacts(data={"/srv/mail": "local", "/srv/tmp": "disposable"})})
+    monkeypatch.setattr(local_check, "check_local_node", lambda *_: [facts])
+    assert codes() == ["local-data", "ok"]
 
 
 def test_maintenance_mode_hides_no_move(nodes):
