@@ -18,6 +18,7 @@ from ipc.system import syscalls
 PROGRAMS = {
     "surroundings": entry_points.NODE_INSPECTION,
     "replication": entry_points.REPLICATION_INSPECTION,
+    "drbd": entry_points.DRBD_INSPECTION,
     "postgresql": entry_points.POSTGRESQL_INSPECTION,
     "postgresql-preflight": entry_points.POSTGRESQL_PREFLIGHT,
     "service-files": entry_points.FILE_INSPECTION,

@@ -144,6 +144,8 @@ def _problem(replica: Replica, primary: str) -> Finding:
         summary = f"replication of {name} to {place} was not checked"
         return _finding(replica, UNSEEN, "replication.not-run", summary, replica.detail)
     if replica.sync is Sync.BEHIND:
+        if replica.instance.is_promoted:
+            specific = specific or f"{name} on {place} has no current copy of the data, and depends on its peer"
         summary = specific or f"{name} on {place} is not in sync with {primary}, so a failover can lose data"
         return _finding(replica, RISK, "replication.behind", summary, replica.detail)
     if replica.instance.is_promoted:
@@ -151,6 +153,8 @@ def _problem(replica: Replica, primary: str) -> Finding:
     summary = specific or f"{name} is not replicated from {primary} to {place}, so a failover would fail or lose data"
     settings = _SETTINGS.get(replica.instance.agent, "the replication settings")
     remedy = advise(f"Check the database's log, the firewall between the hosts, and {settings}")
+    if replica.instance.agent == DRBD:
+        remedy = advise("Read the kernel log, check the firewall between the hosts, and see 'crm help manual drbd'")
     return _finding(replica, WRONG, "replication.broken", summary, replica.detail, remedy)
 
 

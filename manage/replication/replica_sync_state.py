@@ -1,7 +1,7 @@
 """Decides whether each instance of a promotable resource is in sync (pure).
 
 Evidence counts only for the running instance that it came from. A positive promotion score is not evidence, except
-for DRBD, whose agent derives the score from the disk state.
+for a DRBD instance that was not queried, because its agent derives the score from the disk state.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 
 from cib.values.scalars import format_score
+from manage.replication.drbd import DrbdState, judge_drbd
 from manage.replication.postgresql import PostgresDetails, PostgresState
 from manage.replication.postgresql_verdict import (
     Fault,
@@ -38,7 +39,7 @@ class Reading(Struct, frozen=True):
     resource: str
     node: str
     host: str
-    state: RedisState | PostgresState
+    state: RedisState | PostgresState | DrbdState
 
 
 class Replica(Struct, frozen=True):
@@ -72,11 +73,15 @@ def judge_replicas(instances: Sequence[Instance], readings: Iterable[Reading]) -
     states = {(each.resource, each.node, each.host): each.state for each in readings}
     redis = {key: state for key, state in states.items() if isinstance(state, RedisState)}
     postgresql = {key: state for key, state in states.items() if isinstance(state, PostgresState)}
+    drbd = {key: state for key, state in states.items() if isinstance(state, DrbdState)}
     primaries = {each.resource: (each.resource, each.node, each.host) for each in instances if each.is_promoted}
     replicas = []
     for each in instances:
         own, primary = (each.resource, each.node, each.host), primaries.get(each.resource)
-        if each.agent != REDIS:
+        if own in drbd:
+            verdict = judge_drbd(drbd[own], drbd.get(primary) if primary else None, is_promoted=each.is_promoted)
+            replicas.append(Replica(each, *verdict))
+        elif each.agent != REDIS:
             replicas.append(_judge(each, postgresql.get(own), postgresql.get(primary) if primary else None))
         elif each.is_promoted:
             replicas.append(_redis_primary(each, redis.get(own, _NOT_QUERIED)))

@@ -1,4 +1,4 @@
-"""Collects the state of every Redis and PostgreSQL instance from its host."""
+"""Collects the state of every Redis, PostgreSQL and DRBD instance from its host."""
 
 from __future__ import annotations
 
@@ -18,8 +18,9 @@ from crmd.request_origin import one_line
 from ipc import exit_codes
 from ipc.transport.safe_decoding import from_json
 from manage.actions.node_inspection import inspect_node
+from manage.replication.drbd import DrbdQuery, DrbdState
 from manage.replication.postgresql import PostgresQuery, PostgresState
-from manage.replication.promotable_instances import POSTGRESQL_AGENTS, REDIS, Instance, running_instances
+from manage.replication.promotable_instances import DRBD, POSTGRESQL_AGENTS, REDIS, Instance, running_instances
 from manage.replication.redis import RedisQuery, RedisState
 from manage.replication.replica_sync_state import Reading, Replica, judge_replicas
 from manage.replication.switchover_risks import standby_stop_risks, switchover_risks
@@ -30,7 +31,7 @@ from pengine.unpack import unpack
 _AT_ONCE = 4
 _PENDING = "-1"
 _ERROR_LENGTH_MAX = 300
-_QUERIED = (REDIS, *POSTGRESQL_AGENTS)
+_QUERIED = (REDIS, DRBD, *POSTGRESQL_AGENTS)
 
 
 def check_replication(document: Document, *, is_live: bool) -> list[Replica]:
@@ -53,7 +54,7 @@ def check_switchover(document: Document, resources: Collection[str], is_left: Ca
 
 
 def query_instances(document: Document) -> tuple[Reading, ...]:
-    """Query every replicated Redis and PostgreSQL instance of the running cluster. Raises CibError."""
+    """Query every replicated Redis, PostgreSQL and DRBD instance of the running cluster. Raises CibError."""
     agents = " or ".join(f"@type='{each}'" for each in _QUERIED)
     has_database = document.root.xpath(f"configuration/resources//*[{agents}]")
     return _read_all(document, _instances(document)) if has_database else ()
@@ -97,8 +98,7 @@ def _read_all(document: Document, instances: list[Instance]) -> tuple[Reading, .
     positions: dict[str, int] = {}
 
     def read(instance: Instance) -> Reading | None:
-        query = _query_redis if instance.agent == REDIS else _query_postgresql
-        if (state := query(document, instance, positions.get(instance.resource, 0))) is None:
+        if (state := _query(document, instance, positions.get(instance.resource, 0))) is None:
             return None
         printable = replace(state, error=one_line(state.error, _ERROR_LENGTH_MAX))
         return Reading(instance.resource, instance.node, instance.host, printable)
@@ -107,8 +107,16 @@ def _read_all(document: Document, instances: list[Instance]) -> tuple[Reading, .
     with ThreadPoolExecutor(_AT_ONCE) as pool:
         primaries = list(filter(None, pool.map(read, [each for each in wanted if each.is_promoted])))
         for each in primaries:
-            positions[each.resource] = each.state.offset if isinstance(each.state, RedisState) else each.state.position
+            match each.state:
+                case RedisState(offset=position) | PostgresState(position=position):
+                    positions[each.resource] = position
         return (*primaries, *filter(None, pool.map(read, [each for each in wanted if not each.is_promoted])))
+
+
+def _query(document: Document, instance: Instance, position: int) -> RedisState | PostgresState | DrbdState | None:
+    if instance.agent == DRBD:
+        return _ask(document, instance.host, "drbd", DrbdQuery(instance.parameters.get("drbd_resource", "")), DrbdState)
+    return (_query_redis if instance.agent == REDIS else _query_postgresql)(document, instance, position)
 
 
 def _query_redis(document: Document, instance: Instance, position: int) -> RedisState:
@@ -128,7 +136,7 @@ def _query_postgresql(document: Document, instance: Instance, position: int) -> 
     return _ask(document, instance.host, "postgresql", query, PostgresState)
 
 
-def _ask[State: (RedisState, PostgresState)](
+def _ask[State: (RedisState, PostgresState, DrbdState)](
     document: Document, host: str, topic: str, query: msgspec.Struct, kind: type[State]
 ) -> State | None:
     """Run a query on a host. Return None if the host's release does not support the query."""
