@@ -88,7 +88,8 @@ def wizard_named(name: str) -> Wizard:
 def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[FieldGroup]:
     """Return a wizard's form with submitted values and errors. Each included wizard has its own section."""
     parts: list[FieldGroup] = []
-    for include, all_ in groupby(all_parameters(wizard), key=lambda slot: slot.part):
+    offered = (slot for slot in all_parameters(wizard) if not slot.prepares_disks)
+    for include, all_ in groupby(offered, key=lambda slot: slot.part):
         title = load(include.wizard).summary if include is not None else ""
         fields = [_field(slot, given, nodes) for slot in all_]
         is_open = include is None or include.required or include.if_missing or any(field.value for field in fields)

@@ -27,8 +27,6 @@ class Family(NamedTuple):
     packaged_units: tuple[str, ...]
     """The directories in which packages install systemd units. One may be a link to another."""
     apache_unit: str = "apache2"
-    has_drbd_9: bool = False
-    """Whether the distribution ships DRBD 9, and omits the fencing handlers of DRBD 8.4."""
 
     def install(self, *needed: str) -> str:
         """Return the shell command that installs the given packages, using this family's names for them."""
@@ -69,7 +67,6 @@ SUSE = Family(
     corosync_log="/var/log/cluster/corosync.log",
     init_scripts=("/etc/init.d",),
     packaged_units=FEDORA.packaged_units,
-    has_drbd_9=True,
 )
 FAMILIES = (DEBIAN, UBUNTU, FEDORA, RHEL, SUSE)
 SETTINGS_DIRECTORIES = tuple(dict.fromkeys(each.settings for each in FAMILIES))

@@ -46,6 +46,11 @@ class FilledWizard:
         self._own = own | {name: MARK if uses_secrets else value for name, value in self.passwords.items()}
         self._parts = parts
 
+    @property
+    def prepares_disks(self) -> bool:
+        """Whether the configuration works only after `drbd_setup` has run."""
+        return any(slot.prepares_disks and slot.name in self.texts for slot in all_parameters(self.wizard))
+
     def lines(self) -> str:
         """Return the generated crm lines.
 
@@ -108,9 +113,22 @@ def value_problem(slot: NamedParameter, text: str, nodes: Sequence[str], example
         return f"expected {KINDS[kind].expected}{example}"
     if kind == "node" and nodes and text not in nodes:
         return f"there is no such node; nodes: {', '.join(nodes)}"
-    if kind == "node_map" and nodes and (others := [node for node, _ in pairs(text) if node not in nodes]):
+    if (
+        kind in ("node_map", "node_addresses")
+        and nodes
+        and (others := [node for node, _ in pairs(text) if node not in nodes])
+    ):
         return f"there is no node '{others[0]}'; nodes: {', '.join(nodes)}"
     return ""
+
+
+def disk_refusals(wizard: Wizard, given: Mapping[str, str]) -> list[str]:
+    """Return an error for each value that an interface must reject if it can only change the configuration."""
+    return [
+        f"{slot.name}: to set up a disk, run 'crm script run {wizard.name}' as root on the node that has the data"
+        for slot in all_parameters(wizard)
+        if slot.prepares_disks and given.get(slot.name)
+    ]
 
 
 def _missing(slot: NamedParameter) -> str:
@@ -121,15 +139,23 @@ def _missing(slot: NamedParameter) -> str:
 
 
 def fill(
-    wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = (), *, uses_secrets: bool = False
+    wizard: Wizard,
+    given: Mapping[str, str],
+    nodes: Sequence[str] = (),
+    *,
+    uses_secrets: bool = False,
+    prepares_disks: bool = False,
 ) -> FilledWizard:
     """Validate the values that the user gave to a wizard, and fill in the defaults.
 
     Raises WizardError with all problems found. Node names are checked against `nodes` if that list is available.
-    With `uses_secrets`, the caller must store the generated passwords (see `generated_secrets`).
+    With `uses_secrets`, the caller must store the generated passwords (see `generated_secrets`). With
+    `prepares_disks`, it must run `drbd_setup`.
     """
-    all_slots = all_parameters(wizard)
-    known = [slot.name for slot in all_slots]
+    if not prepares_disks and (refusals := disk_refusals(wizard, given)):
+        raise WizardError(refusals)
+    all_slots = all_parameters(wizard, with_fixed=True)
+    known = [slot.name for slot in all_slots if not slot.is_fixed]
     problems = [
         f"{name}: {wizard.name} has no such parameter{did_you_mean(name, known)}" for name in given if name not in known
     ]

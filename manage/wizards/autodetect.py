@@ -30,7 +30,16 @@ def with_detected_values(wizard: str, given: Mapping[str, str], nodes: Sequence[
         found = {"node": next(filter(is_local_node, nodes), "")}
     elif wizard in ("aws-ip", "gcp-ip"):
         found = {"interface": _default_interface()}
+    if wizard == "drbd" and "disk" in supplied:
+        found = {"node": next(filter(is_local_node, nodes), ""), "peer": _only_peer(nodes)}
+    elif wizard == "service" and "drbd:disk" in supplied:
+        found |= {"drbd:peer": _only_peer(nodes)}
     return {**given, **{name: text for name, text in found.items() if text and name not in supplied}}
+
+
+def _only_peer(nodes: Sequence[str]) -> str:
+    others = [each for each in nodes if not is_local_node(each)]
+    return others[0] if len(others) == 1 else ""
 
 
 def _default_interface() -> str:

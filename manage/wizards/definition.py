@@ -35,6 +35,8 @@ class WizardParameter(Struct, frozen=True):
     """Whether the user must supply a value."""
     in_example: bool = False
     """Whether the example command sets this parameter because its default does not suit Debian."""
+    prepares_disks: bool = False
+    """Whether setting this parameter changes the nodes' disks, which only `crm script` can do."""
 
 
 class Include(Struct, frozen=True):
@@ -49,6 +51,10 @@ class Include(Struct, frozen=True):
     """Defaults for the included wizard, as templates over the parameters of the including wizard."""
     if_missing: str = ""
     """The warning to show if this optional include is omitted. If set, interactive runs also prompt for the include."""
+    prepares_disks: bool = False
+    """Whether using this include changes the nodes' disks."""
+    fixed: tuple[str, ...] = ()
+    """The parameters that always have their default, and that the user therefore does not see."""
 
 
 class Preparation(Struct, frozen=True):
@@ -97,6 +103,14 @@ class NamedParameter(Struct, frozen=True):
         return self.parameter.required and not self.default
 
     @property
+    def prepares_disks(self) -> bool:
+        return self.parameter.prepares_disks or (self.part is not None and self.part.prepares_disks)
+
+    @property
+    def is_fixed(self) -> bool:
+        return self.part is not None and self.parameter.name in self.part.fixed
+
+    @property
     def is_usual(self) -> bool:
         """Whether a typical run uses the parameter: it belongs to the main wizard or a required or recommended
         sub-wizard.
@@ -140,10 +154,10 @@ def _parameter(item: dict[str, Any]) -> WizardParameter:
 
 def _include(item: dict[str, Any]) -> Include:
     defaults = tuple(item.get("defaults", {}).items())
-    return Include(item["wizard"], item.get("required", False), defaults, item.get("if_missing", ""))
+    return Include(**(item | {"defaults": defaults, "fixed": tuple(item.get("fixed", ()))}))
 
 
-def all_parameters(wizard: Wizard) -> list[NamedParameter]:
+def all_parameters(wizard: Wizard, *, with_fixed: bool = False) -> list[NamedParameter]:
     """Return the wizard's own parameters, followed by those of the wizards that it includes."""
     found = [NamedParameter(parameter.name, parameter, parameter.default) for parameter in wizard.parameters]
     for include in wizard.includes:
@@ -151,4 +165,4 @@ def all_parameters(wizard: Wizard) -> list[NamedParameter]:
         for parameter in load(include.wizard).parameters:
             default = defaults.get(parameter.name, parameter.default)
             found.append(NamedParameter(f"{include.wizard}:{parameter.name}", parameter, default, include))
-    return found
+    return [each for each in found if with_fixed or not each.is_fixed]

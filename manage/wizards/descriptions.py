@@ -113,7 +113,7 @@ def examples(wizard: Wizard, given: Mapping[str, str]) -> dict[str, str]:
 
 def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the title and shell commands of each preparation step. Raises WizardError."""
-    filled = fill(wizard, with_detected_values(wizard.name, examples(wizard, given)))
+    filled = fill(wizard, with_detected_values(wizard.name, examples(wizard, given)), prepares_disks=True)
     steps = [(f"Run first on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
     family = this_family()
     installing = (f"Run first on each node, to install the {family.name} packages", family.install(*wizard.packages))
@@ -151,7 +151,9 @@ def wizard_details(wizard: Wizard, given: Mapping[str, str]) -> WizardDetails:
     steps = [_step("", wizard.summary, True, [(each, each.default) for each in wizard.parameters])]
     for include in wizard.includes:
         part, defaults = load(include.wizard), dict(include.defaults)
-        parameters = [(each, defaults.get(each.name, each.default)) for each in part.parameters]
+        parameters = [
+            (each, defaults.get(each.name, each.default)) for each in part.parameters if each.name not in include.fixed
+        ]
         steps.append(_step(part.name, part.summary, include.required, parameters))
     before = [NodePreparation(title, commands) for title, commands in preparations(wizard, given)]
     return WizardDetails(wizard.category, wizard.description, wizard.name, wizard.summary, before, steps)

@@ -53,6 +53,14 @@ def _is_node_map(text: str) -> bool:
     return 0 < len(found) == len(dict(found)) and all(node and _MAPPED.fullmatch(value) for node, value in found)
 
 
+def _are_node_addresses(text: str) -> bool:
+    return bool(found := pairs(text)) and all(node and parse_address(value) is not None for node, value in found)
+
+
+def _are_paths(text: str) -> bool:
+    return bool(words := shlex.split(text)) and all(each.startswith("/") for each in words)
+
+
 def _is_service(text: str) -> bool:
     return bool(_ID.fullmatch(text.removesuffix(":Promoted")))
 
@@ -79,6 +87,9 @@ KINDS = {
     "integer": ValueKind("a whole number", _is_number),
     "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
     "path": ValueKind("an absolute path", lambda text: text.startswith("/")),
+    "paths": ValueKind("absolute paths, separated by spaces", _parses(_are_paths)),
+    "size": ValueKind("a size such as 500M or 20G", lambda text: bool(re.fullmatch(r"[1-9][0-9]{0,8}[MGTmgt]", text))),
+    "node_addresses": ValueKind("one NODE:ADDRESS pair per node, separated by ';'", _are_node_addresses),
     "time": ValueKind("a duration such as 30s or 5min", lambda text: interval_ms_or(text, -1) >= 0),
     "replication_mode": ValueKind("sync, strict or async", lambda text: text in ("sync", "strict", "async")),
     "boolean": ValueKind("yes or no", lambda text: is_true(text) or is_false(text)),

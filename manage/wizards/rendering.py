@@ -53,6 +53,14 @@ def unit_resources(identifier: str, units: str) -> list[tuple[str, str]]:
     return [(identifier if each == main else derived(each), each) for each in names]
 
 
+def _mount_resources(identifier: str, directories: str) -> list[tuple[str, str]]:
+    """Return the resource ID and path of each directory."""
+    return [
+        (identifier + re.sub(r"[^\w.-]", "_", each.replace("/", "-"), flags=re.ASCII), each)
+        for each in shlex.split(directories)
+    ]
+
+
 @cache
 def _environment(finalize: Callable[[object], str] | None) -> Environment:
     # The output is configuration text, not HTML.
@@ -65,7 +73,8 @@ def _environment(finalize: Callable[[object], str] | None) -> Environment:
         finalize=finalize,
     )
     policy = _AlreadyQuoted(" ".join(map("=".join, RECOVERY_POLICY.items())))
-    environment.globals.update(given=_given, pairs=pairs, unit_resources=unit_resources, recovery_policy=policy)
+    environment.globals.update(given=_given, pairs=pairs, recovery_policy=policy)
+    environment.globals.update(unit_resources=unit_resources, mount_resources=_mount_resources)
     return environment
 
 

@@ -19,7 +19,7 @@ from manage.configuration.undeclared_values import keep_cluster_state
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.parsed_objects import ConfigurationObject
 from manage.wizards.apply import objects_of
-from manage.wizards.arguments import WizardError, fill
+from manage.wizards.arguments import WizardError, disk_refusals, fill
 from manage.wizards.definition import UnknownWizard, Wizard, all_parameters, load
 
 
@@ -74,10 +74,12 @@ def _file_text(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
         f"{name}: {' and '.join(w.name for w in wizards)} has no such parameter" for name in given if name not in known
     ]:
         raise WizardError(problems)
+    if refusals := [each for wizard in wizards for each in disk_refusals(wizard, given)]:
+        raise WizardError(refusals)
     lines = ["# Parameters without a value are ignored. Run 'crm template apply' to apply this configuration."]
     for wizard in wizards:
         lines += ["", f"[{wizard.name}]"]
-        for slot in all_parameters(wizard):
+        for slot in (each for each in all_parameters(wizard) if not each.prepares_disks):
             required = " (required)" if slot.required and slot.part is None else ""
             example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
             value = given.get(slot.name, wizard.name if slot.name == "id" else "")

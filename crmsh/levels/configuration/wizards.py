@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec import Struct, to_builtins
 
@@ -26,23 +26,29 @@ from crmsh.levels.framework.confirmations import can_prompt
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import REQUIRED, source
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 from manage.actions.new_secrets import can_store_secrets, store_secrets
 from manage.change.review import Review
 from manage.common.option_parser import named_values
 from manage.configuration.sections import RESOURCES, kind_of, object_id
 from manage.configuration.show import changed_objects, text_of
 from manage.effects.goals import Goal, Wanted
+from manage.status.queries import active_nodes
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import FilledWizard, WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
 from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
+from manage.wizards.drbd_request import request_of
 from manage.wizards.generated_secrets import generated_secrets
 
 if TYPE_CHECKING:
     from crmsh.levels.operation import cluster_health
-    from manage.wizards import preflight
+    from manage.wizards import drbd_checks, drbd_setup, preflight
+    from manage.wizards.postgresql_checks import Checked
 else:
+    drbd_checks = on_demand("manage.wizards.drbd_checks")
+    drbd_setup = on_demand("manage.wizards.drbd_setup")
     preflight = on_demand("manage.wizards.preflight")
     cluster_health = on_demand("crmsh.levels.operation.cluster_health")
 
@@ -88,17 +94,25 @@ def find_wizard(name: str) -> Wizard:
         raise CommandError(str(error)) from None
 
 
-def prepare(
-    session: ShellSession, wizard: Wizard, given: dict[str, str], *, force: bool = False
-) -> tuple[FilledWizard, str]:
-    """Add the wizard's objects to a fresh working copy, and return the filled wizard and the objects' text.
+class Prepared(NamedTuple):
+    """A wizard whose objects are in the session's working copy."""
 
-    Raise CommandError or LanguageError.
-    """
+    filled: FilledWizard
+    text: str
+    """The new objects in crm syntax."""
+    checked: Checked
+    plan: drbd_checks.DrbdPlan | None
+    """The disk that must be set up before the commit."""
+
+
+def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str], *, force: bool = False) -> Prepared:
+    """Add the wizard's objects to a fresh working copy. Raise Failure or LanguageError."""
     session.drop_copy()
     with wizard_errors(wizard.name):
         values = with_detected_values(wizard.name, given, session.copy.node_names())
-        filled = fill(wizard, values, session.copy.node_names(), uses_secrets=can_store_secrets(session.backend))
+        uses_secrets = can_store_secrets(session.backend)
+        filled = fill(wizard, values, session.copy.node_names(), uses_secrets=uses_secrets, prepares_disks=True)
+        request = request_of(filled)
         apply_wizard(session.copy, filled)
     checked = preflight.check_nodes(session.backend, session.copy, filled)
     if checked.problems and not (force or session.force):
@@ -109,7 +123,44 @@ def prepare(
         session.info(note)
     for doubt in (*checked.problems, *checked.warnings, *filled.warnings()):
         session.warning(doubt)
-    return filled, text_of(session.copy, changed_objects(session.copy), session.style)
+    plan = None if request is None else drbd_checks.plan_setup(session.backend, session.copy, request)
+    if plan is not None:
+        session.info(f"the wizard will {plan.summary}")
+    return Prepared(filled, text_of(session.copy, changed_objects(session.copy), session.style), checked, plan)
+
+
+def _commit(
+    session: ShellSession,
+    prepared: Prepared,
+    ask: Callable[[Review], None],
+    *,
+    force: bool,
+    refusal: str,
+) -> None:
+    """Commit a prepared wizard, after setting up its disk. `ask` can cancel the run by raising an exception."""
+    filled, _, checked, plan = prepared
+
+    def commit(ask: Callable[[Review], None]) -> None:
+        def confirm(review: Review) -> None:
+            ask(review)
+            store_secrets(session.backend, generated_secrets(filled))
+
+        commit_generated(session, ShellDialogue(session, confirm), force=force, refusal=refusal, stores_secrets=True)
+
+    if plan is None or session.dry_run:
+        commit(ask)
+        return
+    review = review_pending(session, stores_secrets=True)
+    if review.errors and not (force and review.can_be_forced):
+        print_problems(session, review.problems)
+        raise CommandError(refusal)
+    ask(review)
+    with drbd_setup.data_on_drbd(session, plan):
+        session.drop_copy()
+        apply_wizard(session.copy, filled)
+        preflight.apply_findings(session.copy, checked)
+        drbd_setup.end_stop(session.copy, plan)
+        commit(lambda review: None)
 
 
 @contextmanager
@@ -128,7 +179,7 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
     """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
     wizard = find_wizard(arguments[0])
     try:
-        _, text = prepare(session, wizard, named_values(arguments[1:]))
+        text = prepare(session, wizard, named_values(arguments[1:])).text
         if not session.json:
             session.out(text)
         review = review_pending(session, stores_secrets=True)
@@ -153,23 +204,25 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     wizard = find_wizard(name)
     given = _ask_for_missing(session, wizard, named_values(words))
     try:
-        filled, text = prepare(session, wizard, given, force=force)
+        prepared = prepare(session, wizard, given, force=force)
+        _, text, _, plan = prepared
 
         def confirm(review: Review) -> None:
             if session.interactive and not session.dry_run:
                 session.out(f"{text}{plan_as_comments(review)}")
-                if wizard.preparations:
+                if wizard.preparations and plan is None:
                     advice = f"run 'crm script show {wizard.name}' for the steps"
                     session.info(f"the nodes must be prepared first: {advice}")
                 if not session.confirm("Commit this configuration?"):
                     raise Cancelled("nothing was configured")
-            store_secrets(session.backend, generated_secrets(filled))
 
         made = _made(session)
         resources = (each for each in changed_objects(session.copy) if each.tag in RESOURCES)
         session.goals = [Goal(Wanted.AVAILABLE, object_id(each)) for each in resources]
+        if plan is not None and active_nodes(session.copy.cib, plan.request.service):
+            session.goals.append(Goal(Wanted.AVAILABLE, plan.request.service))
         refusal = "nothing was configured: fix the errors, or use force to commit despite them"
-        commit_generated(session, ShellDialogue(session, confirm), force=force, refusal=refusal, stores_secrets=True)
+        _commit(session, prepared, confirm, force=force, refusal=refusal)
         if not session.dry_run:
             session.info(f"configured: {made}")
     finally:
@@ -217,7 +270,7 @@ def answer_json(session: ShellSession, arguments: list[str]) -> None:
     try:
         replies = _values(session, _request(arguments[0]))
         session.report(WizardReplies(replies), "\n".join(json.dumps(value, sort_keys=True) for value in replies))
-    except CommandError as error:
+    except Failure as error:
         reply = {"error": "\n".join([error.text, *error.details])}
         session.report(WizardReplies([reply]), json.dumps(reply))
         raise
@@ -248,16 +301,15 @@ def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     given = {name: _text(value) for name, value in request[2].items()}
     step = {"shortdesc": "Configure cluster resources"}
     try:
-        filled, text = prepare(session, wizard, given)
+        prepared = prepare(session, wizard, given)
         refusal = "this configuration has errors"
         if request[0] == "verify":
             review = review_pending(session, stores_secrets=True)
             print_problems(session, review.problems)
             if review.errors:
                 raise CommandError(refusal)
-            return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": text}]
-        dialogue = ShellDialogue(session, lambda review: store_secrets(session.backend, generated_secrets(filled)))
-        commit_generated(session, dialogue, force=session.force, refusal=refusal, stores_secrets=True)
+            return [{**step, "longdesc": "", "name": "cib", "nodes": "", "text": prepared.text}]
+        _commit(session, prepared, lambda review: None, force=session.force, refusal=refusal)
         return [{**step, "output": "", "rc": True}]
     finally:
         session.drop_copy()

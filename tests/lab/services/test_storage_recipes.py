@@ -27,13 +27,7 @@ def test_the_nfs_page_has_the_commands_of_the_wizard() -> None:
 
 
 def test_the_drbd_page_has_the_commands_of_the_wizard() -> None:
-    examples = [
-        block("drbd.md", "create the resource file"),
-        block("drbd.md", "initialise the metadata"),
-        block("drbd.md", "On one node only"),
-        block("drbd.md", "stop DRBD"),
-        block("drbd.md", "run the wizard"),
-    ]
+    examples = [block("drbd.md", "run the wizard without `disk`")]
     assert_same_as_wizard(examples, "drbd", "filesystem:directory", "filesystem:fstype")
 
 

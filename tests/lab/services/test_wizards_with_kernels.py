@@ -15,6 +15,31 @@ DISK = "/dev/disk/by-id/virtio-"
 VERSIONS = {"3": "/srv/nfs", "4.2": "/"}
 """With the path that is mounted. The machines' root directories are overlays, through which NFSv4 can't lead to an
 export: so that is the root itself, by fsid=0."""
+DRBD_BY_HAND = """
+cat >/etc/drbd.d/drbd0.res <<'END'
+resource drbd0 {
+    device /dev/drbd0;
+    disk /dev/disk/by-id/virtio-drbd;
+    meta-disk internal;
+    disk { fencing resource-and-stonith; }
+    handlers {
+        fence-peer /usr/lib/drbd/crm-fence-peer.sh;
+        after-resync-target /usr/lib/drbd/crm-unfence-peer.sh;
+    }
+    on node1 { address 192.0.2.1:7788; }
+    on node2 { address 192.0.2.2:7788; }
+}
+END
+drbdadm create-md drbd0
+drbdadm up drbd0
+"""
+FIRST_SYNC = """
+drbdadm wait-connect drbd0
+drbdadm primary --force drbd0
+mkfs -t ext4 /dev/drbd0
+drbdsetup wait-sync /dev/drbd0
+drbdadm secondary drbd0
+"""
 HOLDER = """
 mkdir /mnt/{version}; mount -t nfs -o vers={version} 192.0.2.10:{path} /mnt/{version}
 exec 9>>/mnt/{version}/{version}; flock 9
@@ -52,8 +77,10 @@ def serve(site: EmulatedSite) -> None:
     site.do("crm configure location first '/.*/' 1000: node1", "node1")
     site.do(f"mkfs.ext4 -q -E root_owner=65534:65534 {DISK}nfs", "node1")
     follow(site, page("nfsserver", instead={"/dev/sdb1": f"{DISK}nfs", " clientspec=": " fsid=0 clientspec="}))
-    instead = {"/dev/sdb1": f"{DISK}drbd", "on n1": "on node1", "on n2": "on node2"}
-    follow(site, page("drbd", "filesystem:directory", "filesystem:fstype", instead=instead))
+    site.everywhere(DRBD_BY_HAND)
+    site.do(FIRST_SYNC, "node1")
+    site.everywhere("drbdadm down drbd0")
+    follow(site, page("drbd", "filesystem:directory", "filesystem:fstype"))
     site.says("ip address; cat /proc/mounts", "192.0.2.10", "/srv/data", on="node1")
     site.do("crm configure rsc_defaults resource-stickiness=INFINITY", "node1")
     site.do("mkdir /run/rpcbind; rpcbind; rpc.statd --no-notify", "client")

@@ -51,7 +51,7 @@ def test_configuration_from_example_values_passes_all_checks(name: str, everythi
     given = {
         slot.name: slot.parameter.example
         for slot in all_parameters(wizard)
-        if everything or (slot.required and (slot.part is None or slot.part.required))
+        if (everything and not slot.prepares_disks) or (slot.required and (slot.part is None or slot.part.required))
     }
     copy = WorkingCopy.from_bytes(EMPTY.encode())
     copy.enter("property stonith-enabled=false")
@@ -77,8 +77,8 @@ def test_every_parameter_has_a_valid_example_or_default(name: str) -> None:
 
 @pytest.mark.parametrize("name", names())
 def test_includes_are_one_level_deep(name: str) -> None:
-    """What `all_parameters` and `fill` count on."""
-    assert not any(load(include.wizard).includes for include in load(name).includes)
+    """The includes of an included wizard are ignored. A wizard that sets up a disk does not use them."""
+    assert not any(load(each.wizard).includes for each in load(name).includes if not each.prepares_disks)
 
 
 @pytest.mark.parametrize(
@@ -268,8 +268,7 @@ def test_pages_for_other_distributions_have_no_debian_specifics(system: str, be_
             ],
         ),
         ("sles", "apache", ["zypper install apache2", "systemctl stop apache2"]),
-        ("sles", "drbd", ["        fence-peer /usr/lib/drbd/crm-fence-peer.9.sh;"]),
-        ("debian", "drbd", ["        fence-peer /usr/lib/drbd/crm-fence-peer.sh;"]),
+        ("fedora", "drbd", ["dnf install drbd-utils drbd-pacemaker rsync"]),
         ("fedora", "nfsserver", ["dnf install nfs-utils"]),
         ("rhel", "azure-ip", ["dnf install resource-agents resource-agents-cloud socat"]),
         ("sles", "aws-fencing", ["zypper install fence-agents-aws"]),
