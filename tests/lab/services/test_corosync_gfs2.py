@@ -50,7 +50,7 @@ def goes_on_writing(site: EmulatedSite, name: str) -> None:
 
 def set_up(site: EmulatedSite) -> None:
     site.wait_online(on="node1")
-    site.everywhere("systemctl enable --now dlm")  # As the package leaves it.
+    site.everywhere("SYSTEMCTL_SKIP_SYSV=1 systemctl enable --now dlm")  # As the package leaves it.
     name = site.transcript("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
     making = block("cluster-filesystems.md", "Create the filesystem")
     site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
