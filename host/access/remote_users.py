@@ -43,6 +43,7 @@ from manage.cib_backend import BackendError
 from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.error_conversion import file_errors_as_failure
+from manage.common.file_acls import mode_without_acl
 
 COPY_TIMEOUT_S = 60.0
 TOKEN_PREFIX = "pk_"
@@ -187,7 +188,7 @@ def copy_to(others: Sequence[str]) -> dict[str, str]:
     for path in (directory / name for name in (CA_KEY, CA, SERVER, SESSIONS, USERS)):
         if path.exists():
             wanted = [node for node in others if node not in refused]
-            done = put_file(wanted, str(path), _read(path), path.stat().st_mode & 0o777, COPY_TIMEOUT_S)
+            done = put_file(wanted, str(path), _read(path), mode_without_acl(path), COPY_TIMEOUT_S)
             refused |= {ran.node: ran.err.strip() or f"exit code {ran.code}" for ran in done if ran.code}
     return dict.fromkeys(others, "") | {
         node: f"{error}; to copy the files manually, run: scp -rp {shlex.quote(str(directory))} "

@@ -35,6 +35,7 @@ from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.atomic_files import write_atomically
 from manage.common.error_conversion import file_errors_as_failure
+from manage.common.file_acls import mode_without_acl
 from manage.tickets import tickets
 from stonith import sbd
 
@@ -185,16 +186,7 @@ def _saved(place: Place, top: Path, paths: Iterable[Path]) -> Iterator[SavedFile
         owner: tuple[str, ...] = ()
         with suppress(KeyError):  # A numeric ID without a name is meaningless on another machine.
             owner = path.owner(), path.group()
-        # With an ACL, the group bits hold its mask, so the mode alone would grant too much.
-        mode = about.st_mode & (0o700 if has_acl(path) else 0o777)
-        yield SavedFile(place, str(path.relative_to(top)), path.read_bytes(), mode, *owner)
-
-
-def has_acl(path: Path) -> bool:
-    """Return whether a file has a POSIX ACL."""
-    with suppress(OSError):
-        return bool(os.getxattr(path, "system.posix_acl_access"))
-    return False
+        yield SavedFile(place, str(path.relative_to(top)), path.read_bytes(), mode_without_acl(path), *owner)
 
 
 def _packages(paths: list[Path]) -> dict[Path, str]:

@@ -28,6 +28,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 from manage.cib_backend import BackendError
+from manage.common.file_acls import access_acl
 
 _RESERVED_BYTES = 48 << 20
 """The part of a backup that is kept free for the cluster's headers and lists, and for parent directories."""
@@ -45,7 +46,7 @@ def back_up(context: ProcedureContext, path: Path, *, is_trial: bool) -> list[st
     paths = [str(tops[file.place] / file.name) for file in taken.files]
     # Only the resources' part of a backup stores ACLs.
     with_acl = [f"/{file.name}" for file in taken.files if file.place == "machine"]
-    with_acl = [each for each in with_acl if creation.has_acl(Path(each)) and each != str(corosync_files.CONF)]
+    with_acl = [each for each in with_acl if access_acl(Path(each)) and each != str(corosync_files.CONF)]
     free = BYTES_MAX - _RESERVED_BYTES - len(taken.cib) - sum(len(file.content) for file in taken.files)
     services = service_configuration.collect(document, with_acl, free, directories, context.warning)
     paths = list(dict.fromkeys([*paths, *(name for name, file in services.files.items() if not file.header.isdir())]))

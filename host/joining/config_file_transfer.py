@@ -28,6 +28,7 @@ from ipc.system import node_name
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.error_conversion import file_errors_as_failure
+from manage.common.file_acls import mode_without_acl
 
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
@@ -87,7 +88,7 @@ def shared_files(directories: NodeDirectories) -> Iterator[File]:
                     if size > FILES_BYTES_MAX // 2:
                         text = f"the files in {root / name} are too large to send to a new node. Copy them manually"
                         raise Failure(exit_codes.ERROR, text)
-                    yield File(place, str(path.relative_to(root)), content, path.stat().st_mode & 0o777)
+                    yield File(place, str(path.relative_to(root)), content, mode_without_acl(path))
 
 
 class JoinFiles:

@@ -25,6 +25,7 @@ from ipc.system.linux_distribution import this_family
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from manage.common.error_conversion import file_errors_as_failure
+from manage.common.file_acls import mode_without_acl
 
 _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
@@ -58,7 +59,7 @@ def shared_files() -> Iterator[File]:
         for path in paths:
             if path.is_file() and path.is_relative_to(config_files.DIRECTORY):
                 name = str(path.relative_to(config_files.DIRECTORY))
-                yield File("corosync", name, path.read_bytes(), path.stat().st_mode & 0o777)
+                yield File("corosync", name, path.read_bytes(), mode_without_acl(path))
     yield _ENGINE
 
 

@@ -37,6 +37,7 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.importers import apply
 from manage.importers.format_detection import propose
 from manage.importers.proposal import Source
+from tests.unit.crmsh.cluster.test_cluster_copy import ACCESS, acl
 
 HERE = os.uname().nodename
 KEYS = b"auth 1\n1 sha256 a-secret-of-this-test\n"
@@ -487,3 +488,9 @@ def test_a_backup_with_an_ha_cf_in_utf_16_is_converted() -> None:
     files = tuple(replace(each, content=each.content.decode().encode("utf-16")) for each in SMALL.files)
     restored = from_bytes(to_bytes(replace(SMALL, files=files)), "file")
     assert content(restored.files, "ha.cf") == content(SMALL.files, "ha.cf")
+
+
+def test_a_key_with_an_acl_does_not_become_readable_by_its_group(old: Path) -> None:
+    os.setxattr(old / "etc/ha.d/remote/users", ACCESS, acl(os.getuid()))
+    saved = creation.create_backup(Document.from_bytes(CIB), directories(old), old)
+    assert [each.mode for each in saved.files if each.name == "remote/users"] == [0o600]
