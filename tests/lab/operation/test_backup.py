@@ -40,7 +40,7 @@ echo "server { listen 8099; server_name $(hostname); }" >/etc/nginx/conf.d/shop.
 rm /etc/nginx/sites-enabled/default; systemctl daemon-reload
 """
 SERVICE_STATE = """\
-tar -cf - --acls /etc/shop/env /etc/shop/tls.key /opt/shop/run | tar -tvvf - --acls | sed 's/ [0-9-]* [0-9:]* / /'
+tar -cf - --acls /etc/shop/env /etc/shop/tls.key /opt/shop/run | tar -tvvf - --acls
 runuser -u shop cat /etc/shop/tls.key; cat /etc/shop/env; ls /etc/nginx/*/
 """
 KEPT = (
