@@ -178,7 +178,8 @@ def accept_resource_differences(session: ShellSession, arguments: list[str]) -> 
         _require_nodes(files, name)
     accepted = []
     for node, every in files.differences.items():
-        found = [each for each in every if each.change != "not-checked" and not each.is_harmless]
+        distinct = {each.text: each for each in every}.values()
+        found = [each for each in distinct if each.change != "not-checked" and not each.is_harmless]
         accepted += _documents(node, found)
         for each in summarised(found):
             session.out(f"{node}: {_text(node, each)}")

@@ -125,7 +125,7 @@ def _examine_machines(
         here = [each for each in question.resources if each in serving.get(node, ())]
         return _ask_machine(document, node, replace(question, serving=here))
 
-    answers = map_nodes(ask, facts) if question.resources else {}
+    answers = map_nodes(ask, facts) if question.resources and len(facts) > 1 else {}
     return {node: each for node, each in answers.items() if each is not None}
 
 

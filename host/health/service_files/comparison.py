@@ -107,7 +107,8 @@ def inspect_files(
             for each in setups.differences(
                 one, (source, listed[one]), (node, there), shares_files=shares_files, with_accepted=with_accepted
             ):
-                found.setdefault((each.name, each.change, each.text), each)
+                # Two primitives can find one difference in different ways, and an acceptance must cover both.
+                found.setdefault((each.name, each.text, each.fingerprint if with_accepted else ""), each)
         return list(found.values())
 
     examined = setups.files.get(source, {})

@@ -101,15 +101,19 @@ def summarised(differences: Iterable[Difference]) -> list[Difference]:
 
 
 def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> Iterator[Difference]:
+    entries = []
     for key, wanted in sorted(there.states.items()):
         path, state = os.fsdecode(key), here.states.get(key)
         if item.kind == "data" and path != item.name:
             if state is not None and (text := _data_entry_problem(path, wanted, state)):
-                yield Difference(item, path, "permissions", text)
+                entries.append(Difference(item, path, "permissions", text))
         elif state is None:
             yield Difference(item, path, "missing", f"{path} is missing", wanted.value != "network filesystem")
         elif difference := _compare_file(item, path, active, wanted, state):
             yield _judged(difference, key, there, here)
+    for first in entries[:1]:
+        more = f", and {len(entries) - 1} more of {item.name} differ likewise" if entries[1:] else ""
+        yield first._replace(text=first.text + more)
     # Elsewhere, an extra file may be data from the time when the node was active.
     if item.kind == "content" and item.name.startswith("/etc/"):
         for key in sorted(here.states.keys() - there.states.keys()):

@@ -360,7 +360,7 @@ class FileList:
         """Return the paths to which the service writes its data, and what a failover does with each."""
         paths = sorted(each for each in self._data if each not in self._requested and each.isprintable())
         outermost = [each for each in paths if self._data.isdisjoint(map(str, PurePath(each).parents))][:_PATHS_MAX]
-        packaged = database.of(outermost)
+        packaged = {*database.of(outermost), *STATE}
         return {each: self._declaration.place_of(each, is_packaged=each in packaged) for each in outermost}
 
     def software(self, database: packages.Owners) -> tuple[set[str], set[str]]:

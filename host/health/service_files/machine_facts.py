@@ -88,9 +88,9 @@ def _units() -> Iterator[tuple[str, str]]:
         "--state=active",
         "--type=service,socket,timer,path",
     )
-    for name in (line.split()[0] for line in _lines(*listing)):
-        if not _OF_THE_CLUSTER.match(name):
-            yield f"unit {name}", UP if name in enabled else "active"
+    for name, _, _, state, *_ in map(str.split, _lines(*listing)):
+        if not _OF_THE_CLUSTER.match(name):  # A unit that has exited, such as an umbrella unit, provides nothing.
+            yield f"unit {name}", UP if name in enabled and state != "exited" else "active"
     for path in (*Path("/etc/systemd/system").iterdir(), *drop_in.UNITS.iterdir()):
         if path.is_symlink() and os.readlink(path) == os.devnull:
             yield f"unit {path.name}", "masked"

@@ -20,7 +20,7 @@ DATA = (*STATE, "/var/log", "/var/cache", "/var/backups")
 SETTINGS = (".conf", ".cfg", ".cnf", ".ini", ".toml", ".yaml", ".yml", "env")
 _NODE_SPECIFIC = (
     *(f"/etc/{name}" for name in (
-        "hostname", "hosts", "mailname", "machine-id", "resolv.conf", "fstab", "mtab", "localtime", "os-release",
+        "hostname", "hosts", "mailname", "machine-id", "resolv*", "fstab", "mtab", "localtime", "os-release",
         "passwd", "shadow", "group", "gshadow", "ld.so.cache", "ha.d", "corosync", "pacemaker", "ssh/ssh_host_*",
         "mysql/debian.cnf", "ssl/*/ssl-cert-snakeoil.*", "iscsi/initiatorname.iscsi", "krb5.keytab",
         "netplan", "network", "NetworkManager", "systemd/network", "sysconfig/network*", "wireguard", "udev",

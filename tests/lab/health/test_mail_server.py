@@ -23,9 +23,10 @@ systemctl daemon-reload; systemctl enable --now filter; systemctl stop postfix d
 FIRST_NODE = r"""
 echo 'ann@example.test x' >/etc/postfix/boxes; postmap /etc/postfix/boxes; echo 'ann:{PLAIN}pw' >/etc/dovecot/users
 postconf -e virtual_mailbox_maps=hash:/etc/postfix/boxes inet_protocols=ipv4 default_transport=error
+postconf -e myhostname=mail.example.test mydestination=localhost
 printf 'listen = *\nssl = no\ndefault_vsz_limit = 0\nmail_uid = boxes\nmail_location = maildir:/var/boxes/%%n\n' \
   >/etc/dovecot/local.conf
-systemctl start postfix dovecot
+: >/etc/dovecot/conf.d/10-ssl.conf; systemctl start postfix dovecot
 """
 WIZARD = "crm --wait script run service id=mail unit=postfix,dovecot virtual-ip:ip=172.16.20.50"
 DECLARED = "replicated=/var/boxes disposable='/var/spool/postfix /var/lib/postfix /var/lib/dovecot'"
