@@ -175,7 +175,7 @@ class Systemd:
         result = self._result(path, unit.rpartition(".")[2])
         tried = self._get(path, _UNIT, "ConditionTimestampMonotonic") != 0
         is_met = all(self._get(path, _UNIT, name) for name in ("ConditionResult", "AssertResult")) if tried else True
-        return UnitState(active, sub, has_job, result, is_met, load=self.load_state(path))
+        return UnitState(active, sub, has_job, result, is_met)
 
     def enqueue_job(self, method: str, unit: str) -> str:
         """Queue a job such as `StartUnit` or `StopUnit`, replacing conflicting jobs, and return its path."""

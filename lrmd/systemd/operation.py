@@ -285,7 +285,7 @@ class _Operation:
         self._install_drop_ins(systemd, service)
         _follow(systemd, service)
         for unit in (service.unit, *service.needed):
-            systemd.ref_unit(unit)
+            systemd.ref_unit(unit)  # This also fails the start if a subunit is masked or missing.
         if not self._job:
             states = self._states(systemd, service.members.units)
             for unit in (unit for unit, state in states.items() if state.active == "failed"):

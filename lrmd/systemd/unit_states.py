@@ -40,8 +40,6 @@ class UnitState:
     is_condition_met: bool = True
     is_remnant: bool = False
     """Whether the unit is active without a process only because an earlier unit file had RemainAfterExit."""
-    load: str = "loaded"
-    """`LoadState`, if the unit is inactive or failed."""
 
     def __str__(self) -> str:
         return f"{self.active} ({self.sub})" if self.sub else self.active
@@ -192,8 +190,6 @@ def _down(parts: Mapping[str, UnitState]) -> dict[str, UnitState]:
 def _why_not_started(state: UnitState, job_result: str) -> str:
     if state.is_restarting:
         return "the unit has ended, and systemd is restarting it"
-    if state.load in ("masked", "not-found"):
-        return f"the unit is {'masked' if state.load == 'masked' else 'not installed'} on this node"
     if not state.is_condition_met:
         return "a condition or an assertion of the unit is not met on this node"
     if state.active == "failed":

@@ -61,7 +61,7 @@ RUNNING = {"base": "base", "web": "web", "once": "once", "tick": "tick.timer", "
 BROKEN = {
     "missing": "there is no unit missing.service on this node",
     "hidden": "the unit is masked",
-    "hollow": "hollow@-.service: the unit is masked on this node",
+    "hollow": "hollow.service: Unit hollow@-.service is masked",
     "fails": "the unit has failed (exit-code 3); its journal: Invalid command Lisssten",
     "again": "For a oneshot service, set RemainAfterExit=yes",
     "slow": "slow.service: start timed out",
