@@ -80,6 +80,8 @@ class FileList:
         self._data: set[str] = set()
         """The written paths whose content should survive a failover."""
         self._requested: list[str] = []
+        self._packaged = set(STATE)
+        """The directories that the service's packages or the base system have installed."""
         self.words: set[str] = set()
         """The words in the service's configuration files and scripts."""
         self.user = ""
@@ -354,14 +356,17 @@ class FileList:
                 is_default = parent in ("/etc/default", "/etc/sysconfig")
                 is_top = parent in ("/etc", "/var/lib", "/var/spool", "/var/log") and path not in _OF_THE_SYSTEM
                 if is_default or (is_top and not _is_of_other_server(path, package, database)):
+                    self._packaged.add(path)
                     self.add_path(path)
 
     def data(self, database: packages.Owners) -> dict[str, DataPlace]:
         """Return the paths to which the service writes its data, and what a failover does with each."""
         paths = sorted(each for each in self._data if each not in self._requested and each.isprintable())
         outermost = [each for each in paths if self._data.isdisjoint(map(str, PurePath(each).parents))][:_PATHS_MAX]
-        packaged = {*database.of(outermost), *STATE}
-        return {each: self._declaration.place_of(each, is_packaged=each in packaged) for each in outermost}
+        places = {each: self._declaration.place_of(each, is_packaged=each in self._packaged) for each in outermost}
+        # The search for a path's package is slow, and matters only for undeclared data.
+        packaged = database.of([each for each, place in places.items() if place == "local"])
+        return places | {each: self._declaration.place_of(each, is_packaged=True) for each in packaged}
 
     def software(self, database: packages.Owners) -> tuple[set[str], set[str]]:
         """Return the packages that the service runs on, and the optional ones that it may use."""
@@ -369,10 +374,10 @@ class FileList:
         if not owners:
             return set(), set()
         own = {owners[path] for path, is_versioned in self._system_paths.items() if is_versioned and path in owners}
-        mentioned = {name for name in database.installed if {name, name.partition("-")[2]} & self.words}
-        optional = database.extensions(own)
-        modules = {name for name in mentioned if name.startswith(_MODULE_PREFIXES)}
-        return database.with_dependencies({*owners.values(), *optional, *modules}), optional | mentioned
+        modules = (name for name in database.installed if name.startswith(_MODULE_PREFIXES))
+        optional = database.extensions(own) | {name for name in modules if name.partition("-")[2] in self.words}
+        mentioned = self.words.intersection(database.installed)
+        return database.with_dependencies({*owners.values(), *optional}), optional | mentioned
 
     def finish(self, database: packages.Owners) -> list[Item]:
         """Return the list."""
