@@ -69,6 +69,7 @@ def _stop(instance: Instance) -> Exit:
 def _note_changes(instance: Instance, *, was_unmonitored: bool = False) -> None:
     """Record what an administrator has done to the server. A failure must not prevent a stop or fail a probe."""
     with suppress(AgentError, OSError):
+        supervision.end_maintenance(instance)
         supervision.check_server(instance, was_unmonitored=was_unmonitored)
         if was_unmonitored:
             supervision.check_connection(instance, was_unmonitored=True)
@@ -106,6 +107,10 @@ def _role(instance: Instance) -> Exit:
 
 
 def _monitor(instance: Instance) -> Exit:
+    if instance.in_maintenance:
+        with suppress(QueryError, AgentError, OSError):  # The administrator may do anything to the server.
+            primary.release_lost_standbys(instance)
+        return Exit.RUNNING_PROMOTED
     if not instance.call.is_probe:
         if watch.is_immediate_run() and _may_be_restarting(instance):
             watch.postpone("PostgreSQL was shut down, and may be restarting", watch.RESTART_S)

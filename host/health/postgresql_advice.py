@@ -31,8 +31,7 @@ _ADVICE_FOR_OWN_AGENT = _ADVICE | {
     "'crm resource secret {name} set replication_password'",
     Fault.WAL_REMOVED: _AUTOMATIC,
     Fault.DIVERGED: _AUTOMATIC,
-    Fault.COMMITS_BLOCKED: "End any maintenance of the primary, correct any error that the agent reports, or start a "
-    "synchronous standby",
+    Fault.COMMITS_BLOCKED: "Start a synchronous standby, correct any error that the agent reports, or end maintenance",
     Fault.LOW_SETTING: "Add the primary's value to the 'settings' parameter of {name}, which applies to all nodes",
 }
 

@@ -23,7 +23,7 @@ from manage.replication.postgresql import PostgresQuery, PostgresState
 from manage.replication.promotable_instances import DRBD, POSTGRESQL_AGENTS, REDIS, Instance, running_instances
 from manage.replication.redis import RedisQuery, RedisState
 from manage.replication.replica_sync_state import Reading, Replica, judge_replicas
-from manage.replication.switchover_risks import standby_stop_risks, switchover_risks
+from manage.replication.switchover_risks import switchover_risks
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
@@ -50,7 +50,7 @@ def check_switchover(document: Document, resources: Collection[str], is_left: Ca
     for primary in (each for each in instances if each.is_promoted and is_left(each.host)):
         group = [each for each in instances if each.resource == primary.resource]
         risks += switchover_risks(judge_replicas(group, _read_all(document, group)))
-    return [*risks, *standby_stop_risks(instances, is_left)]
+    return risks
 
 
 def query_instances(document: Document) -> tuple[Reading, ...]:

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
-from cib.values.scalars import is_true
-from manage.replication.promotable_instances import POSTGRESQL, Instance
+from manage.replication.promotable_instances import POSTGRESQL
 from manage.replication.replica_sync_state import Replica
 from ocf.postgres.records import parse_report, report_name
 
@@ -39,20 +38,3 @@ def switchover_risks(replicas: Sequence[Replica]) -> Iterator[str]:
             )
         if slots := unprotected_slots(primary, standbys):
             yield f"the new primary of {name} will lack these replication slots of {place}: {', '.join(slots)}"
-
-
-def standby_stop_risks(instances: Sequence[Instance], is_left: Callable[[str], bool]) -> Iterator[str]:
-    """Warn about stopping a standby while the primary's agent cannot stop waiting for it."""
-    for primary in instances:
-        if (
-            not primary.is_promoted
-            or not is_true(primary.attributes.get("maintenance", "false"))
-            or is_left(primary.host)
-        ):
-            continue
-        standbys = [each for each in instances if each.resource == primary.resource and is_left(each.host)]
-        if any((each.promotion_score or 0) > 0 for each in standbys):
-            yield (
-                f"synchronous commits of {primary.resource} will block, because its primary is in maintenance. "
-                f"To let them continue, run 'crm node ready {primary.node}'"
-            )

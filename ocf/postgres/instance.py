@@ -8,6 +8,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ipc import maintenance_monitor
 from ocf.agent import AgentError, Call
 from ocf.postgres import config_copy, config_files
 from ocf.postgres.access_rules import AccessRules
@@ -36,6 +37,7 @@ class SteadyState(Struct, frozen=True):
     files: list[str] = []
     stamp: int = 0
     """Identifies the content of `files`, the configuration."""
+    in_maintenance: bool = False
 
 
 class Memory(Struct, omit_defaults=True):
@@ -60,6 +62,8 @@ class Memory(Struct, omit_defaults=True):
     """Those of them that the command line raises."""
     resumes_with: str | None = None
     """The wait set of a former primary that has kept its token, and has followed no other node."""
+    suspended: list[str] | None = None
+    """In maintenance, once the primary's revocation of its standbys is final: those for which it has always waited."""
     has_declared: bool = False
     """Whether this unsupervised instance has ended all tokens, or has found a running primary."""
     on_trial: tuple[float, dict[str, int]] | None = None
@@ -91,6 +95,7 @@ class Instance:
     def __init__(self, call: Call) -> None:
         self.call = call
         self.node = call.meta("on_node") or os.uname().nodename
+        self.in_maintenance = bool(call.meta(maintenance_monitor.META))
         self.installation = installation = Installation(call)
         self.data = DataDirectory(installation)
         self.config = ConfigFiles(installation)
@@ -137,12 +142,15 @@ class Instance:
         found = [self.server.postmaster(), *map(process, replication_pids)]
         if all(found):
             files, until = self.config.paths(), time.monotonic() + duration_s
-            self.memory.steady = SteadyState(until, [each for each in found if each], files, config_files.stamp(files))
+            processes = [each for each in found if each]
+            self.memory.steady = SteadyState(until, processes, files, config_files.stamp(files), self.in_maintenance)
 
     def is_steady(self) -> bool:
         """Return whether the last full check is recent, and the role, connections and files are unchanged."""
         steady = self.memory.steady
         if steady is None or time.monotonic() >= steady.until or self.has_new_files():
+            return False
+        if steady.in_maintenance != self.in_maintenance:
             return False
         return all(map(lives, steady.processes)) and self.data.is_standby() != self.memory.is_promoted
 

@@ -47,7 +47,7 @@ def promote(instance: Instance) -> None:
     elif server.is_ready() and not instance.is_steady():
         with suppress(QueryError):
             memory.is_misconfigured = not instance.queries.standby_status().configuration.can_reload
-    memory.steady = None
+    memory.steady = memory.suspended = None
     former, record = _record_promotion(instance)
     if former is not None and former.primary not in instance.cluster.present:
         try:
@@ -167,11 +167,12 @@ def demote(instance: Instance) -> None:
 
 def maintain(instance: Instance) -> None:
     """Check the primary and bring its replication up to date. Raises QueryError and AgentError."""
+    supervision.end_maintenance(instance)
     has_state = instance.refresh()
     if has_state and (error := supervision.declare(instance)):
         instance.notes.append(f"cannot record that PostgreSQL was started outside the cluster: {error}")
-    if is_unconfirmed := supervision.needs_confirmation(instance):
-        _require_recorded_primary(instance)
+    if (is_unconfirmed := supervision.needs_confirmation(instance)) and not _is_recorded_primary(instance):
+        _reject(instance)
     instance.restore_access()
     status = instance.queries.primary_status()
     if not has_state or (is_unconfirmed and not _adopt(instance, status)):
@@ -179,9 +180,7 @@ def maintain(instance: Instance) -> None:
     is_settled = sync_rules.is_settled(_situation(instance, status))
     _update_wait_set(instance, status)
     _update_scores(instance)
-    has_errors = False
     try:
-        has_errors = bool(upkeep.configuration_errors(instance, status.configuration))
         upkeep.archive_backlog(instance)
         if upkeep.apply_parameters(instance, status.configuration):
             is_settled = False
@@ -196,26 +195,59 @@ def maintain(instance: Instance) -> None:
             instance.mark_steady(status.sender_pids, _LAG_CHECK_S if is_async else FULL_CHECK_S)
     except (QueryError, AgentError, OSError) as error:
         instance.notes.append(f"cannot configure the primary: {error}")
+    _publish(instance, status)
+
+
+def _publish(instance: Instance, status: PrimaryStatus) -> None:
+    errors = []
+    with suppress(AgentError, OSError):
+        errors = upkeep.configuration_errors(instance, status.configuration)
+    instance.warnings += errors
     if not status.configuration.can_reload:
         instance.warnings.append("until the configuration is corrected, commits block if a synchronous standby fails")
     if status.configuration.pending_restart:
         instance.notes.append(f"restart pending for {', '.join(status.configuration.pending_restart)}")
     report = Report(State.PRIMARY, instance.memory.token, addresses=instance.memory.addresses)
-    instance.publish(replace(report, is_misconfigured=has_errors), PRIMARY_SCORE)
+    instance.publish(replace(report, is_misconfigured=bool(errors)), PRIMARY_SCORE)
 
 
-def _require_recorded_primary(instance: Instance) -> None:
+def release_lost_standbys(instance: Instance) -> None:
+    """In maintenance, stop waiting for the standbys that have disconnected. Raises QueryError and AgentError."""
+    server, data = instance.server, instance.data
+    if not (server.postmaster() and server.is_ready()) or data.is_standby() or data.has_unfinished_restore():
+        return
+    if not instance.refresh() or not _is_recorded_primary(instance):
+        return
+    supervision.check_server(instance)
+    supervision.declare(instance)
+    status = instance.queries.primary_status()
+    if supervision.needs_confirmation(instance):
+        if instance.memory.on_trial:  # The time limit begins when maintenance ends.
+            instance.memory.on_trial = time.monotonic(), instance.memory.on_trial[1]
+        if not _has_own_wait_set(instance, status) or not _adopt(instance, status):
+            return
+    if sync_rules.is_settled(_situation(instance, status)):
+        instance.mark_steady(status.sender_pids)
+    _update_wait_set(instance, status)
+    _update_scores(instance)
+    _publish(instance, status)
+
+
+def _is_recorded_primary(instance: Instance) -> bool:
     record, data = instance.cluster.record, instance.data
     wanted = (instance.node, data.system_id(), data.lineage())
-    if record is None or (record.primary, record.system_id, record.lineage) != wanted:
-        _reject(instance)
+    return record is not None and (record.primary, record.system_id, record.lineage) == wanted
+
+
+def _has_own_wait_set(instance: Instance, status: PrimaryStatus) -> bool:
+    return status.standby_names == instance.config.standby_names() and instance.config.has_role()
 
 
 def _adopt(instance: Instance, status: PrimaryStatus) -> bool:
     """Return whether the standbys have confirmed a primary that was started by hand. Raise AgentError if none will."""
     memory = instance.memory
     since, replayed = memory.on_trial = memory.on_trial or (time.monotonic(), {})
-    if status.standby_names != instance.config.standby_names() or not instance.config.has_role():
+    if not _has_own_wait_set(instance, status):
         _reject(instance)  # Commits may not wait for the holders.
     if memory.has_declared and sync_rules.is_confirmed(_situation(instance, status), replayed):
         instance.server.adopt()
@@ -234,7 +266,8 @@ def _reject(instance: Instance) -> NoReturn:
 
 
 def _update_wait_set(instance: Instance, status: PrimaryStatus) -> None:
-    is_final, barrier = False, None
+    memory = instance.memory
+    is_final, barrier = memory.suspended is not None, None
     if not instance.config.has_role():  # Release 1.1 kept the wait set in another file.
         instance.config.write_primary_role(status.standby_names)
     for _ in range(_STEPS):
@@ -246,12 +279,16 @@ def _update_wait_set(instance: Instance, status: PrimaryStatus) -> None:
                     instance.notes.append(f"cannot change the synchronous standbys: {error}")
                     break
                 is_final = True
+                if instance.in_maintenance and instance.call.text("mode") == Mode.SYNC:
+                    memory.suspended = sync_rules.wait_set(instance.config.standby_names(), record.suspended)
                 barrier = None  # The write has read new reports, whose tokens may be newer than the barrier.
                 continue
             case SetStandbyNames(value):
                 if not status.standby_names or not value:
-                    instance.memory.waits_since = None
-                instance.memory.resumes_with = None
+                    memory.waits_since = None
+                if memory.suspended:
+                    memory.suspended = sync_rules.wait_set(value, memory.suspended)
+                memory.resumes_with = None
                 instance.save()
                 instance.config.write_primary_role(value)
                 instance.server.reload()
@@ -262,7 +299,7 @@ def _update_wait_set(instance: Instance, status: PrimaryStatus) -> None:
             case _:
                 time.sleep(_RETRY_S)
         status = instance.queries.primary_status()
-    instance.memory.resumes_with = instance.config.standby_names()
+    memory.resumes_with = instance.config.standby_names()
     if status.standby_names == sync_rules.BLOCK_COMMITS:
         instance.notes.append("commits are blocked until a standby is in sync")
         instance.queries.free_connections()  # That standby may first need an ordinary connection for pg_rewind.
@@ -280,7 +317,10 @@ def _situation(instance: Instance, status: PrimaryStatus) -> Situation:
         standby_names=status.standby_names,
         slots=status.slots,
         nodes=cluster.state.nodes,
-        available=cluster.present - leaving,
+        # In maintenance, a standby keeps running while its node is outside the cluster.
+        available=cluster.state.nodes if instance.in_maintenance else cluster.present - leaving,
+        is_final=memory.suspended is not None,
+        in_maintenance=instance.in_maintenance,
         reports=cluster.reports,
         record=_own_record(instance, status),
         has_just_started=status.writable_s < 2 * instance.call.number("replication_timeout"),
@@ -321,7 +361,7 @@ def _update_scores(instance: Instance) -> None:
     record = instance.cluster.record
     for node, report in instance.cluster.reports.items():
         if record is not None and node != instance.node:
-            can_take_over = record.vouches_for(node, report.token) and not report.is_misconfigured
+            can_take_over = record.is_in_sync(node, report.token) and not report.is_misconfigured
             instance.cluster.set_score(node, HOLDER_SCORE if can_take_over else NEVER)
 
 

@@ -172,7 +172,16 @@ def _ranks(system_id: str, reports: Mapping[str, Report]) -> dict[str, tuple[int
 def with_holders(record: Record, holders: dict[str, str]) -> Record:
     """Return the next record, in which all other listed nodes are revoked."""
     revoked = tuple(sorted(record.listed - holders.keys()))
-    return replace(record, generation=record.generation + 1, holders=holders, revoked=revoked)
+    return replace(record, generation=record.generation + 1, holders=holders, revoked=revoked, suspended={})
+
+
+def after_maintenance(record: Record, node: str, waited: Collection[str]) -> Record:
+    """Return the record in which the suspended standbys that the primary on `node` never released are holders again."""
+    if record.primary != node or not record.suspended:
+        return record
+    return with_holders(
+        record, record.holders | {name: each for name, each in record.suspended.items() if name in waited}
+    )
 
 
 def after_unsupervised_run(record: Record, node: str, reports: Mapping[str, Report], archived_timeline: int) -> Record:
@@ -185,6 +194,7 @@ def after_unsupervised_run(record: Record, node: str, reports: Mapping[str, Repo
     changed = replace(
         record,
         holders=record.holders if keeps_tokens else dict.fromkeys(record.holders, ""),
+        suspended=record.suspended if keeps_tokens else dict.fromkeys(record.suspended, ""),
         used_timeline=archived_timeline
         if archived_timeline > max(record.floor.timeline, record.used_timeline)
         else record.used_timeline,

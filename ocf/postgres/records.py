@@ -56,6 +56,8 @@ class Record(Struct, frozen=True, kw_only=True):
     """The token of the primary and of each standby that is in sync, by node."""
     revoked: tuple[str, ...] = ()
     """Former holders whose removal may not be final."""
+    suspended: dict[str, str] = {}
+    """The tokens of the standbys that a primary in maintenance has revoked in advance, and still waits for."""
     floor: Position = Position(0, 0)
     """A position that the primary has reached."""
     lineage: int = 0
@@ -76,12 +78,17 @@ class Record(Struct, frozen=True, kw_only=True):
         """Return whether an instance is a holder whose data cannot have been replaced since it was recorded."""
         return bool(token) and self.holders.get(node) == token
 
+    def is_in_sync(self, node: str, token: str) -> bool:
+        """Return whether an instance is a holder, or will be one again after maintenance. This allows no promotion."""
+        return bool(token) and (self.suspended | self.holders).get(node) == token
+
     def __str__(self) -> str:
         return _words(
             generation=self.generation,
             primary=self.primary,
-            holders=",".join(f"{node}:{token}" for node, token in sorted(self.holders.items())),
+            holders=_format_tokens(self.holders),
             revoked=",".join(self.revoked),
+            suspended=_format_tokens(self.suspended),
             floor=self.floor,
             system=self.system_id,
             lineage=self.lineage or None,
@@ -211,6 +218,7 @@ def parse_record(text: str) -> Record | None:
             primary=fields["primary"],
             holders=dict(each.rsplit(":", 1) for each in fields["holders"].split(",")),
             revoked=_list(fields.get("revoked", "")),
+            suspended=dict(each.rsplit(":", 1) for each in _list(fields.get("suspended", ""))),
             floor=_position(fields["floor"]),
             lineage=int(fields.get("lineage", 0)),
             forced_from=int(fields.get("forced_from", 0)),
@@ -243,6 +251,10 @@ def parse_report(text: str) -> Report | None:
         )
     except KeyError, ValueError:
         return None
+
+
+def _format_tokens(tokens: Mapping[str, str]) -> str:
+    return ",".join(f"{node}:{token}" for node, token in sorted(tokens.items()))
 
 
 def _list(text: str) -> tuple[str, ...]:

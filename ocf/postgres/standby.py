@@ -9,7 +9,7 @@ from ocf.postgres import repairs, supervision, upkeep
 from ocf.postgres.data_directory import DIGEST_LENGTH
 from ocf.postgres.instance import Instance
 from ocf.postgres.primary import can_resume
-from ocf.postgres.promotion_rules import PRIMARY_SCORE
+from ocf.postgres.promotion_rules import HOLDER_SCORE, PRIMARY_SCORE
 from ocf.postgres.queries import QueryError, SourceStatus, StandbyStatus
 from ocf.postgres.records import Position, Record, Report, State
 from ocf.postgres.repair_rules import (
@@ -72,7 +72,10 @@ def maintain(instance: Instance) -> Report | None:
     verdict = instance.verdict(report)
     if verdict.reason:
         instance.notes.append(f"not promoted: {verdict.reason}")
-    instance.publish(replace(report, conflicts=verdict.conflicts), verdict.score)
+    # Constraints use the score, so the primary's maintenance must not change it. A promotion checks the verdict.
+    is_suspended = record is not None and record.suspended.get(instance.node) == memory.token
+    keeps_score = is_suspended and report.state is State.STREAMING and not report.is_misconfigured
+    instance.publish(replace(report, conflicts=verdict.conflicts), HOLDER_SCORE if keeps_score else verdict.score)
     return report
 
 
@@ -223,7 +226,7 @@ def _follow(instance: Instance, record: Record, status: StandbyStatus) -> Report
         memory.waiting_at = {}
         if status.timeline == record.floor.timeline:
             memory.rewinds, memory.last_job = 0, None
-            if record.vouches_for(instance.node, memory.token):
+            if record.is_in_sync(instance.node, memory.token):
                 instance.mark_steady([status.receiver_pid or 0])
         return Report(State.STREAMING, timeline=status.timeline)
     data, own = instance.data, instance.data.wal(status.replayed)

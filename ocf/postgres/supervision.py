@@ -5,8 +5,10 @@ and `declare` makes the next promotion compare the data of all instances.
 """
 
 from ocf.postgres.instance import Instance
-from ocf.postgres.promotion_rules import NEVER, after_unsupervised_run
+from ocf.postgres.promotion_rules import NEVER, after_maintenance, after_unsupervised_run
 from ocf.processes import lives
+
+_WRITE_ATTEMPTS = 3
 
 
 def check_server(instance: Instance, *, was_unmonitored: bool = False) -> None:
@@ -61,6 +63,20 @@ def check_connection(instance: Instance, *, was_unmonitored: bool) -> None:
     memory.receiver = None
     if was_unmonitored or (record is not None and instance.cluster.is_in_maintenance(record.primary)):
         _handle_change(instance, may_have_run=False)
+
+
+def end_maintenance(instance: Instance) -> None:
+    """Make the standbys holders again if this primary has waited for them throughout maintenance."""
+    cluster, waited = instance.cluster, instance.memory.suspended
+    if waited is None:
+        return
+    instance.memory.suspended = None  # From now on, releasing a standby needs a new final write.
+    instance.save()
+    for _ in range(_WRITE_ATTEMPTS):  # The probe of another node may write at the same time.
+        if cluster.refresh() and (record := cluster.record):
+            changed = after_maintenance(record, instance.node, waited)
+            if changed == record or not cluster.write_record(changed):
+                return
 
 
 def _handle_change(instance: Instance, *, may_have_run: bool) -> None:

@@ -59,7 +59,8 @@ class Situation(Struct, frozen=True, kw_only=True):
     reports: Mapping[str, Report]
     record: Record
     is_final: bool = False
-    """Whether the caller has just written `record`, and that write is final."""
+    """Whether the caller has just written `record`, and that write is final. In maintenance, any such write counts."""
+    in_maintenance: bool = False
     barrier: int | None = None
     """The result of `TakeBarrier`, unless the wait set has changed since."""
     has_just_started: bool = False
@@ -118,11 +119,18 @@ def next_step(now: Situation) -> Step | None:
     kept = [node for node in waited if _is_connected(now, node) or _is_expected(now, node)]
     if (now.mode is Mode.STRICT and not kept) or not now.can_reload:
         kept = waited  # Commits block either way, and these standbys can still take over.
-    return _removal_step(now, kept) or _admission_step(now, kept)
+    if not now.in_maintenance:
+        return _removal_step(now, kept) or _admission_step(now, kept)
+    if now.mode is Mode.SYNC:
+        return _suspension_step(now, kept)
+    return _removal_step(now, kept) if now.mode is Mode.STRICT else None
 
 
 def is_settled(now: Situation) -> bool:
     """Return whether there is no step, and none is expected before a standby starts or loses its connection."""
+    if now.in_maintenance:
+        waited = wait_set(now.standby_names, now.nodes)
+        return next_step(now) is None and all(_is_connected(now, node) for node in waited)
     active = {node: each for node, each in now.reports.items() if each.state not in (State.STOPPED, State.REFUSED)}
     return (
         next_step(now) is None
@@ -161,6 +169,21 @@ def _removal_step(now: Situation, kept: list[str]) -> Step | None:
     if record.revoked or record.floor.timeline != now.position.timeline:
         return WriteRecord(replace(_next_record(now, holders), revoked=()))
     return None
+
+
+def _suspension_step(now: Situation, kept: list[str]) -> Step | None:
+    """Revoke the standbys in advance. A lost node is not fenced in maintenance, so no later write may become final."""
+    record, own = now.record, {now.node: now.token}
+    tokens = record.suspended | record.holders if record.primary == now.node else {}
+    suspended = {node: tokens[node] for node in kept if node in tokens}
+    is_revoked = now.is_final and record.holders.keys() == own.keys()
+    if is_revoked and now.can_reload and (names := standby_names(kept, now.mode)) != now.standby_names:
+        return SetStandbyNames(names)
+    revoked = suspended.keys() if is_revoked else record.listed - own.keys()
+    if is_revoked and (record.holders, record.suspended, set(record.revoked)) == (own, suspended, revoked):
+        return None
+    following = _next_record(now, own | suspended)
+    return WriteRecord(replace(following, holders=own, revoked=tuple(sorted(revoked)), suspended=suspended))
 
 
 def _admission_step(now: Situation, waited: list[str]) -> Step | None:

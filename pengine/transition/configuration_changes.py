@@ -5,6 +5,7 @@ Source: Pacemaker Explained, "Reloading an agent after a definition change".
 
 from __future__ import annotations
 
+from ipc import maintenance_monitor
 from pengine.constants import ORDERED, PRIMITIVE, REASON_DEFINITION_CHANGE, RESCHEDULE, THEN_CANCELS_FIRST
 from pengine.document.cluster_state import HistoryEntry, ResourceHistory
 from pengine.status.digest_check import (
@@ -19,7 +20,7 @@ from pengine.status.digest_check import (
 from pengine.status.failcounts import clear_failcount, failcount
 from pengine.status.operation_history_order import active_range
 from pengine.transition.history_cleanup import schedule_cleanup
-from pengine.transition.recurring_operations import cancel_action
+from pengine.transition.recurring_operations import cancel_action, has_maintenance_monitor
 from pengine.transition.unfencing import trigger_unfencing
 from pengine.working_set.action_creation import operation_key, request, request_ordering, request_task, set_reason
 from pengine.working_set.cluster_model import Cluster, Node, Resource
@@ -154,6 +155,8 @@ def _check_entries(cluster: Cluster, resource: Resource, node: Node, entries: li
         return
     for position, entry in enumerate(entries):
         if position < start_index:
+            continue
+        if entry.interval_ms == maintenance_monitor.INTERVAL_MS and has_maintenance_monitor(cluster, resource):
             continue
         if entry.interval_ms and (resource.maintenance or node.maintenance):
             # Cancelling a monitor erases its failure, which would lift the block.

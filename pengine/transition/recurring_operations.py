@@ -6,6 +6,7 @@ Source: Pacemaker Explained, "Monitoring resources for failure".
 from __future__ import annotations
 
 from cib.values.scalars import is_false
+from ipc import maintenance_monitor
 from ipc.immediate_monitor import IMMEDIATE_MONITOR
 from pengine.constants import (
     FIRST_IMPLIES_THEN,
@@ -38,7 +39,10 @@ _NEVER_RECURRING = frozenset({"start", "stop", "promote", "demote", "reload-agen
 
 def add_recurring_actions(cluster: Cluster, resource: Resource) -> None:
     """Schedule a primitive's recurring operations, and cancel those that no longer apply."""
-    if resource.found.blocked or resource.maintenance:
+    if resource.found.blocked:
+        return
+    if resource.maintenance:
+        _add_maintenance_monitor(cluster, resource)
         return
     node = resource.placement.assigned
     start: Action | None = None
@@ -51,6 +55,32 @@ def add_recurring_actions(cluster: Cluster, resource: Resource) -> None:
         if start is not None:
             _add_for_active_role(cluster, resource, start, operation)
         _add_for_stopped_role(cluster, resource, operation)
+
+
+def has_maintenance_monitor(cluster: Cluster, resource: Resource) -> bool:
+    """Return whether a resource is a PostgreSQL primary in maintenance, which must still release lost standbys."""
+    return (
+        cluster.state.as_run
+        and resource.maintenance
+        and resource.found.orig_role == PROMOTED
+        and not (resource.removed or resource.found.failed)
+        and (resource.standard, resource.provider, resource.type) == maintenance_monitor.AGENT
+    )
+
+
+def _add_maintenance_monitor(cluster: Cluster, resource: Resource) -> None:
+    if not has_maintenance_monitor(cluster, resource):
+        return
+    interval_ms = maintenance_monitor.INTERVAL_MS
+    key = operation_key(resource.id, "monitor", interval_ms)
+    for node in resource.found.running_on:
+        if node.online and not (node.unclean or node.shutdown or find_actions_exact(resource, key, node)):
+            request(cluster, resource, key, "monitor", node, False, interval_ms).meta |= {
+                maintenance_monitor.META: "true",
+                IMMEDIATE_MONITOR: "false",
+                "timeout": str(maintenance_monitor.TIMEOUT_MS),
+                "op_target_rc": "8",
+            }
 
 
 def is_recurring(resource: Resource, operation: OperationDefinition) -> bool:

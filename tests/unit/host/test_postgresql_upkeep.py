@@ -4,7 +4,7 @@ from host.health.database_replication import replication_findings
 from manage.replication.postgresql import OtherSlot, PostgresDetails
 from manage.replication.promotable_instances import Instance
 from manage.replication.replica_sync_state import Replica, Sync
-from manage.replication.switchover_risks import standby_stop_risks, switchover_risks
+from manage.replication.switchover_risks import switchover_risks
 
 
 def replica(node, report="state=streaming", is_promoted=False, **details):
@@ -53,11 +53,3 @@ def test_only_a_conflict_offers_a_choice():
     )
     assert finding.cause == "a has the replicated data, up to 2:0/50; b was changed outside the cluster, up to 3:0/40"
     assert "'crm resource force-promote db a' or 'crm resource force-promote db b'" in str(finding.remedy)
-
-
-def test_stopping_a_standby_is_a_risk_only_while_the_primary_is_in_maintenance():
-    primary, standby = replica("a", is_promoted=True).instance, replica("b").instance
-    standby.attributes["master-db"] = "100"
-    assert not list(standby_stop_risks([primary, standby], "b".__eq__))
-    primary.attributes["maintenance"] = "on"
-    assert "crm node ready a" in next(standby_stop_risks([primary, standby], "b".__eq__))

@@ -54,6 +54,10 @@ class Node:
     def probe(self):
         return self.act("monitor", interval=0)
 
+    def in_maintenance(self):
+        """Run the monitor that a primary has in maintenance."""
+        assert self.act("monitor", interval=1001, in_maintenance="true") == Exit.RUNNING_PROMOTED
+
     def check(self):
         """Run the full check of a monitor."""
         return self.act("reload-agent")

@@ -186,6 +186,67 @@ def test_diverged_data_on_one_timeline_needs_a_choice_and_is_kept(pair):
     assert "data.old-" in a.note
 
 
+def lose_standby_in_maintenance(pair):
+    """Cut the standby's power. Its node is not fenced, so the record cannot be changed."""
+    pair.b.pg_ctl("stop", "-m", "immediate")
+    pair.lost.add("b")
+    for _ in range(3):
+        pair.a.in_maintenance()
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_commits_continue_without_the_standby_in_maintenance_and_it_is_never_promoted(pair, is_restarted):
+    a, b = pair.nodes
+    pair.parameters["replication_timeout"] = 1
+    a.in_maintenance()
+    if is_restarted:
+        a.pg_ctl("stop")
+        a.in_maintenance()
+        a.pg_ctl("start")
+        while not pair.record.suspended or pair.record.suspended["b"] or (a.data / "pacekeeper_unsupervised").exists():
+            a.in_maintenance()
+    time.sleep(2)
+    lose_standby_in_maintenance(pair)
+    assert a.sql("insert into t values (2)", "show synchronous_standby_names") == ""
+    a.pg_ctl("stop", "-m", "immediate")
+    pair.lost.clear()
+    a.data.rename(a.home / "unmounted")
+    assert a.probe() == Exit.NOT_RUNNING
+    pair.everywhere("stop")
+    pair.everywhere("start")
+    pair.until(lambda: "the current data was on a" in b.note)
+    assert b.act("promote") == Exit.GENERIC
+    a.act("stop")
+    (a.home / "unmounted").rename(a.data)
+    a.act("start")
+    pair.promote(a)
+    pair.until(lambda: b.sql("select count(*) from t") == "2")
+
+
+def test_a_standby_is_not_released_in_maintenance_unless_it_was_revoked(pair):
+    lose_standby_in_maintenance(pair)
+    assert pair.a.sql("show synchronous_standby_names") == "FIRST 1 (pacekeeper_b)"
+
+
+def test_strict_mode_blocks_in_maintenance(pair):
+    pair.parameters |= {"mode": "strict", "replication_timeout": 1}
+    pair.a.in_maintenance()
+    pair.b.act("stop")
+    pair.a.in_maintenance()
+    assert pair.a.sql("show synchronous_standby_names") == "FIRST 1 (pacekeeper_b)"
+
+
+def test_a_standby_that_stayed_connected_can_take_over_only_after_maintenance(pair):
+    a, b = pair.nodes
+    a.in_maintenance()
+    assert (b.check(), b.score, a.sql("show synchronous_standby_names")) == (Exit.OK, "100", "FIRST 1 (pacekeeper_b)")
+    assert b.act("promote") == Exit.GENERIC
+    assert [each.probe() for each in pair.nodes] == [Exit.RUNNING_PROMOTED, Exit.OK]
+    a.pg_ctl("stop", "-m", "immediate")
+    pair.fenced.add("a")
+    assert b.act("promote") == Exit.OK
+
+
 def test_a_failed_restart_of_the_primary_leaves_the_standby_in_charge(pair):
     a, b = pair.nodes
     os.kill(int((a.data / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)
