@@ -30,6 +30,8 @@ _STEPS = 16
 """The most steps in one action. The next monitor continues."""
 _RETRY_S = 0.05
 _CHECKPOINT_S = 1.0
+_BLOCKED_S = 0.25
+"""How often a promotion checks whether queries block the replay of the remaining WAL."""
 _LAG_CHECK_S = 2.0
 _LEAVING_S = 10.0
 """How long a standby stays out of the wait set after its stop was announced."""
@@ -126,10 +128,16 @@ def _resume(instance: Instance, standby_names: str) -> None:
 
 def _leave_recovery(instance: Instance, record: Record) -> None:
     memory, server, data = instance.memory, instance.server, instance.data
+    next_check = time.monotonic() + _BLOCKED_S
 
     def has_ended() -> bool:
+        nonlocal next_check
         if data.is_standby():
             server.request_promotion()
+            if time.monotonic() > next_check and server.is_ready():
+                with suppress(QueryError):
+                    instance.queries.end_queries_that_block_replay()
+                next_check = time.monotonic() + _BLOCKED_S
         return not server.postmaster() or (not data.is_standby() and data.is_in_production())
 
     while True:

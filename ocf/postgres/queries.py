@@ -242,6 +242,14 @@ class Queries:
                 and (select count(*) from pg_stat_activity where backend_type = 'client backend')
                     > 0.8 * current_setting('max_connections')::int""")
 
+    def end_queries_that_block_replay(self) -> None:
+        """End a standby's open transactions if recovery waits for one. PostgreSQL shows which only for locks."""
+        self._run("""
+            select pg_terminate_backend(session.pid) from pg_stat_activity as session, pg_stat_activity as startup
+            where session.backend_type = 'client backend' and session.pid <> pg_backend_pid()
+                and (session.xact_start is not null or session.state = 'disabled') and startup.backend_type = 'startup'
+                and (startup.wait_event_type ~ '^(Lock|Buffer)' or startup.wait_event ~ '^RecoveryConflict')""")
+
     def change_slots(self, dropped: Iterable[str], created: Iterable[str] = ()) -> None:
         """Drop replication slots unless they are in use, and then create the missing ones."""
         self._run(f"""

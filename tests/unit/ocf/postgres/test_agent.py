@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -184,6 +185,20 @@ def test_diverged_data_on_one_timeline_needs_a_choice_and_is_kept(pair):
     pair.promote(b)
     assert a.sql("select count(*) from t") == "101"
     assert "data.old-" in a.note
+
+
+@pytest.mark.parametrize("conflict", [["truncate t"], ["delete from t", "vacuum (truncate off) t"]])
+def test_a_promotion_ends_the_queries_that_block_it(pair, conflict):
+    a, b = pair.nodes
+    pair.settings = "max_standby_streaming_delay=-1; max_standby_archive_delay=-1"
+    pair.until(lambda: b.sql("show max_standby_streaming_delay", "table t").split() == ["-1", "1"])
+    with ThreadPoolExecutor() as pool:
+        report = pool.submit(b.sql, "select pg_sleep(50) from t")
+        pair.until(lambda: b.sql("select count(*) from pg_stat_activity where wait_event = 'PgSleep'") == "1")
+        a.sql(*conflict)
+        a.act("demote")
+        assert b.act("promote", timeout=20000) == Exit.OK
+        assert "terminating connection" in report.result()
 
 
 def lose_standby_in_maintenance(pair):
