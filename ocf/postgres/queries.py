@@ -153,6 +153,8 @@ class SourceStatus(Struct, frozen=True):
     """The names of the WAL files."""
     segment_bytes: int
     slots: list[str]
+    tablespaces: list[str]
+    """The directories of the tablespaces outside the data directory."""
     is_supervised: bool
     """False while a server that was started by hand awaits confirmation. It may have been restored."""
 
@@ -164,6 +166,7 @@ _SOURCE_STATUS = f"""
         coalesce(encode(pg_read_binary_file('pg_wal/' || upper(lpad(to_hex(timeline), 8, '0')) || '.history',
             0, 10000000, true), 'escape'), '') as history,
         array(select slot_name from pg_replication_slots where {_OWN_SLOTS} and not active) as slots,
+        array(select path from pg_tablespace, pg_tablespace_location(oid) as path where path ~ '^/') as tablespaces,
         pg_stat_file('pacekeeper_unsupervised', true) is null
             and encode(pg_read_binary_file('postmaster.opts'), 'escape')
                 ~ '"data_directory=|/pacekeeper.conf"' as is_supervised

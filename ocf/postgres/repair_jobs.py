@@ -3,6 +3,7 @@
 A job records its progress in names beside the data directory, so it can be interrupted at any point:
 
 - `PGDATA.partial`: an incomplete new directory, which the next job discards.
+- `TABLESPACE/pacekeeper.partial`: the same for a tablespace.
 - `PGDATA.complete`: a finished new directory that has not yet replaced the old one.
 - `PGDATA.rewinding`: marks the data directory as unusable.
 - `PGDATA.rewound`: marks a rewound directory whose server has not yet reached a consistent state.
@@ -16,7 +17,9 @@ import shutil
 import signal
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
+from ipc.files.descriptors import sync_directory
 from ocf import processes
 from ocf.agent import Exit, fail
 from ocf.lib import process_table
@@ -26,6 +29,7 @@ from ocf.postgres.installation import Installation
 from ocf.postgres.records import State
 from ocf.postgres.repair_rules import space_shortage
 
+_PARTIAL_TABLESPACE = "pacekeeper.partial"
 _FINISH = 'mv -T "$1.partial" "$1.complete"'
 _SCRIPTS = {
     State.INITIALIZING: f"""
@@ -35,7 +39,18 @@ _SCRIPTS = {
         {_FINISH}""",
     State.CLONING: f"""
         rm -rf "$1.partial"
-        pg_basebackup -D "$1.partial" -d "$2" --slot="$3" --checkpoint=fast --progress --no-password --no-manifest
+        (
+            data=$1 source=$2 slot=$3
+            shift 4
+            for space; do
+                rm -rf "$space/{_PARTIAL_TABLESPACE}"
+                escaped=$(printf %s "$space" | sed 's/=/\\\\=/g')
+                shift
+                set -- "$@" "--tablespace-mapping=$escaped=$escaped/{_PARTIAL_TABLESPACE}"
+            done
+            exec pg_basebackup -D "$data.partial" -d "$source" --slot="$slot" --checkpoint=fast --progress \
+                --no-password --no-manifest "$@"
+        )
         {_FINISH}""",
     # Most failures already occur in the dry run, which leaves the directory usable. The unarchived WAL is copied,
     # because pg_rewind may overwrite the files to which it is linked.
@@ -73,15 +88,15 @@ class RepairJobs:
         )
 
     def running(self) -> State | None:
-        """Return the kind of the running job."""
-        variables = {line for each in self._processes() for line in each.environment()}
+        """Return the kind of the running job. A job ends with its shell, although other processes may survive."""
+        variables = {line for each in self._processes() if "-ec" in each.arguments() for line in each.environment()}
         return next((kind for kind in _SCRIPTS if f"{_KIND_VARIABLE}={kind}" in variables), None)
 
     def _processes(self) -> list[ProcessInfo]:
         mark = f"{_DIRECTORY_VARIABLE}={self._data.path}"
         return [each for each in process_table.scan() if mark in each.environment()]
 
-    def obstacle(self, kind: State, copied_bytes: int) -> str:
+    def obstacle(self, kind: State, copied_bytes: int, tablespaces: Sequence[str] = ()) -> str:
         """Return the reason why a job that copies this much cannot run, or ""."""
         path = self._data.path
         with self._installation.as_owner():
@@ -96,11 +111,22 @@ class RepairJobs:
                     f"the old data also uses {', '.join(external)}. Put this node in standby, and move {path} "
                     "and the content of these directories away"
                 )
-            reclaimed = sum(each.lstat().st_size for each in self._partial.rglob("*"))
+            for each in map(Path, tablespaces):
+                if each.is_dir() and set(os.listdir(each)) - {_PARTIAL_TABLESPACE}:
+                    return f"the tablespace directory {each} is not empty. Move its content away"
+            discarded = (self._partial, *(Path(each, _PARTIAL_TABLESPACE) for each in tablespaces))
+            reclaimed = sum(each.lstat().st_size for directory in discarded for each in directory.rglob("*"))
         shortage = space_shortage(copied_bytes, shutil.disk_usage(path.parent).free + reclaimed)
         return shortage and f"{shortage} in {path.parent}"
 
-    def start(self, kind: State, source: str = "", slot: str = "", kept_wal: Sequence[str] = ()) -> None:
+    def start(
+        self,
+        kind: State,
+        source: str = "",
+        slot: str = "",
+        kept_wal: Sequence[str] = (),
+        tablespaces: Sequence[str] = (),
+    ) -> None:
         """Start a job. `source` is the primary's connection string. The server must be stopped."""
         variables = {
             _DIRECTORY_VARIABLE: str(self._data.path),
@@ -109,10 +135,10 @@ class RepairJobs:
         }
         self._installation.remove(self._log)
         command = ["sh", "-ec", _SCRIPTS[kind], "sh", str(self._data.path), source, slot, " ".join(kept_wal)]
-        self._installation.spawn(command, self._log, variables)
+        self._installation.spawn([*command, *tablespaces], self._log, variables)
 
     def stop(self) -> None:
-        """End the running job. Raise AgentError if a process survives."""
+        """End the running job, or the processes that a job has left. Raise AgentError if a process survives."""
         while found := [processes.identity(each) for each in self._processes()]:
             if left := processes.end(found, [(signal.SIGKILL, _KILL_S)]):
                 fail(Exit.GENERIC, f"process {left[0].pid}, which repairs {self._data.path}, survived SIGKILL")
@@ -132,6 +158,7 @@ class RepairJobs:
         if not self._complete.exists():
             return
         with self._installation.as_owner():
+            self._install_tablespaces()
             if not self._data.is_empty():
                 # An overlay file system cannot rename a directory of its lower layer.
                 shutil.move(self._data.path, self._installation.sibling(time.strftime("old-%Y%m%d-%H%M%S")))
@@ -140,6 +167,22 @@ class RepairJobs:
             self._complete.rename(self._data.path)
         # Writing a file syncs its directory, and so the renames.
         self._installation.write(self._log, f"{self._installation.read(self._log)}Installed as {self._data.path}.\n")
+
+    def _install_tablespaces(self) -> None:
+        """Move a finished clone's tablespaces to their real places. This can be repeated after an interruption."""
+        for link in filter(Path.is_symlink, list(self._complete.glob("pg_tblspc/[0-9]*"))):
+            if (partial := link.readlink()).name != _PARTIAL_TABLESPACE:
+                continue
+            if partial.exists():
+                for each in list(partial.iterdir()):
+                    each.rename(partial.parent / each.name)
+                partial.rmdir()
+            sync_directory(partial.parent)
+            new = link.with_name("new")
+            new.unlink(missing_ok=True)
+            new.symlink_to(partial.parent)
+            new.replace(link)
+            sync_directory(link.parent)
 
     def is_damaged(self) -> bool:
         """Return whether a rewind has left the data directory unusable."""

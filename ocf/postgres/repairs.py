@@ -84,22 +84,22 @@ def start_copy(
     except QueryError as error:
         instance.notes.append(f"cannot determine the size of the database on {record.primary}: {error}")
         return None
-    if not _may_start(instance, kind, size):
+    if not _may_start(instance, kind, size, source.tablespaces):
         return None
     instance.renew_token()
     instance.cluster.set_score(instance.node, NEVER)
     instance.memory.rewinds += kind is State.REWINDING
     instance.stop_server()
-    instance.jobs.start(kind, instance.queries.conninfo(host), slot, kept_wal)
+    instance.jobs.start(kind, instance.queries.conninfo(host), slot, kept_wal, source.tablespaces)
     return job_report(instance, kind)
 
 
-def _may_start(instance: Instance, kind: State, copied_bytes: int) -> bool:
+def _may_start(instance: Instance, kind: State, copied_bytes: int, tablespaces: Sequence[str] = ()) -> bool:
     memory = instance.memory
     if memory.last_job is not None and time.monotonic() < memory.last_job + _JOB_PAUSE_S:
         instance.notes.append(f"{kind} will be retried: {instance.jobs.error() or 'the last attempt was incomplete'}")
         return False
-    if obstacle := instance.jobs.obstacle(kind, copied_bytes):
+    if obstacle := instance.jobs.obstacle(kind, copied_bytes, tablespaces):
         instance.notes.append(f"{kind} is not possible: {obstacle}")
         instance.is_repair_blocked = True
         return False

@@ -91,9 +91,11 @@ def _handle_exit(instance: Instance) -> None:
 
 def _advance(instance: Instance) -> Report:
     memory, server = instance.memory, instance.server
-    if not memory.expects_server and (kind := instance.jobs.running()):
-        memory.last_job = time.monotonic()
-        return repairs.job_report(instance, kind)
+    if not memory.expects_server:
+        if kind := instance.jobs.running():
+            memory.last_job = time.monotonic()
+            return repairs.job_report(instance, kind)
+        instance.jobs.stop()  # A survivor would occupy the replication slot, or write to the data directory.
     record = _record_with_primary(instance)
     if refusal := _refusal(instance):
         instance.stop_server()

@@ -101,6 +101,27 @@ def test_clone_spares_other_data_checks_space_and_blocks_nothing(database):
     assert_recovers_without_failures(database)
 
 
+def test_a_killed_clone_with_a_tablespace_is_repeated(database):
+    space = "/srv/a=b c"
+    for node in database.lab.nodes:
+        shell(database, node, f"install -d -o postgres -m 700 '{space}'")
+    database.clients.query("node1", f"create tablespace space location '{space}'")
+    database.clients.query("node1", "create table big tablespace space as select generate_series(1, 50000)")
+    shell(database, "node2", f"""
+        crm -w node standby node2; rm -r {PGDATA}
+        for program in /usr/lib/postgresql/*/bin/pg_basebackup; do
+            cp $program $program.real; echo 'echo $$ >/tmp/pid; exec $0.real $(cat /run/rate) "$@"' >$program
+        done
+        echo --max-rate=32k >/run/rate; crm node online node2""")  # fmt: skip
+    wait_for_note(database, "node2", f"{space} is not empty")
+    shell(database, "node2", f"""
+        rm -r '{space}'/*; until find '{space}' -type f | grep -q .; do sleep 0.2; done
+        : >/run/rate; kill -9 $(cat /tmp/pid)""")  # fmt: skip
+    assert_recovers_without_failures(database)
+    statement = "select count(*), (select max(pg_tablespace_location(oid)) from pg_tablespace) from big"
+    assert database.clients.query("node2", statement) == [["50000", space]]
+
+
 def test_standby_beyond_the_slot_limit_is_cloned(database):
     set_parameter(database, "settings", "wal_keep_size=0")
     set_parameter(database, "max_slot_wal_mb", "48")
