@@ -33,6 +33,8 @@ class ConfigFiles:
         self._auto = installation.pgdata / "postgresql.auto.conf"
         self._applied = installation.pgdata / "pacekeeper_applied.conf"
         self._parameter = installation.pgdata / "pacekeeper_settings.conf"
+        self._working = installation.pgdata / "pacekeeper_working_settings.conf"
+        """The last `settings` with which the server was known to start. It exists only while the new ones are untried."""
         self._passfile = installation.pgdata / "pacekeeper.pgpass"
         self._paths: list[Path] = []
 
@@ -196,7 +198,23 @@ class ConfigFiles:
         finally:
             with installation.as_owner():
                 shutil.rmtree(directory, ignore_errors=True)
+        if self.has_role() and not self.has_untried_settings():
+            installation.write(self._working, _HEADER + format_settings(self._values(self._parameter)))
         return installation.write(self._parameter, _HEADER + format_settings(settings))
+
+    def has_untried_settings(self) -> bool:
+        """Return whether the stored `settings` parameter may prevent a start."""
+        return self._working.exists()
+
+    def confirm_settings(self) -> None:
+        """Record that the server runs with the stored `settings` parameter."""
+        self._installation.remove(self._working)
+
+    def revert_settings(self) -> None:
+        """Return to the last `settings` that were confirmed."""
+        self._installation.write(self._parameter, self._installation.read(self._working))
+        self.write()
+        self.confirm_settings()
 
     def raised_limits(self, minimums: Mapping[str, int]) -> dict[str, int]:
         """Return the settings that are configured below the primary's values, which would halt recovery."""

@@ -56,6 +56,8 @@ class Memory(Struct, omit_defaults=True):
     """The data directory's fingerprint when the agent last stopped the server."""
     rejected_rules: tuple[str, str] = ("", "")
     """The last invalid value of the `hba` parameter, and its error."""
+    rejected_settings: tuple[str, str] | None = None
+    """The value of the `settings` parameter with which the server did not start, and its error."""
     primary_limits: dict[str, int] = {}
     """The primary's `max_connections` and similar settings when this standby started."""
     raised_limits: dict[str, int] = {}
@@ -231,11 +233,22 @@ class Instance:
         self.config.write_standby_role(self.node, "")
         self.restore_access()
         self.memory.primary_limits = self.data.primary_limits()
-        self.launch(self.config.raised_limits(self.memory.primary_limits))
+        self.launch(self.memory.primary_limits)
 
-    def launch(self, raised_limits: dict[str, int]) -> None:
-        """Start the server with its current configuration files."""
-        memory = self.memory
+    def launch(self, minimums: dict[str, int]) -> None:
+        """Start the server with at least these limits. If new `settings` prevent that, use the last working ones."""
+        self._launch(minimums)
+        if not self.config.has_untried_settings() or self.server.wait_until_started(self.remaining_s / 4):
+            return
+        reason = self.server.exit_reason()
+        self.server.stop(0)
+        self.config.revert_settings()
+        self._launch(minimums)
+        if self.server.wait_until_started(self.remaining_s / 4):  # Otherwise the settings were not the cause.
+            self.memory.rejected_settings = self.call.text("settings"), reason
+
+    def _launch(self, minimums: dict[str, int]) -> None:
+        memory, raised_limits = self.memory, self.config.raised_limits(minimums)
         memory.expects_server, memory.waiting_at, memory.raised_limits = True, {}, raised_limits
         memory.is_misconfigured, memory.receiver = False, None
         self.save()
@@ -263,9 +276,13 @@ class Instance:
         except OSError as error:
             self.notes.append(f"cannot write {self.config.hba_file()}: {error}")
 
-    def accept_settings(self) -> None:
-        """Take over the `settings` parameter. An invalid value only produces a warning."""
+    def accept_settings(self) -> bool:
+        """Take over the `settings` parameter, and return whether it is new. An invalid value produces a warning."""
         try:
-            self.config.accept_parameter()
+            if (rejected := self.memory.rejected_settings) and rejected[0] == self.call.text("settings"):
+                raise ValueError(f"the server does not start with it. {rejected[1]}")
+            self.memory.rejected_settings = None
+            return self.config.accept_parameter()
         except ValueError as error:
             self.warnings.append(f"the parameter settings was not applied: {error}")
+            return False

@@ -88,6 +88,11 @@ class Server:
         """Wait until the server accepts connections or has exited."""
         wait_for(lambda: self.is_ready() or not self.postmaster(), limit_s, growing_pause)
 
+    def wait_until_started(self, limit_s: float) -> bool:
+        """Wait until the server has accepted its settings and reads WAL. Return False if it has exited."""
+        wait_for(lambda: not self.postmaster() or self.is_ready() or self.recovering_segment(), limit_s, growing_pause)
+        return self.postmaster() is not None
+
     def recovering_segment(self) -> str:
         """Return the WAL file that recovery reads or waits for, or "". This needs no connection."""
         match = re.search(r"[0-9A-F]{24}", " ".join(each.title() for each in self._startup()))

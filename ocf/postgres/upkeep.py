@@ -16,15 +16,17 @@ _ARCHIVE_RETRY_S = 5.0
 
 def apply_parameters(instance: Instance, configuration: Configuration) -> bool:
     """Update the running server's configuration, and return whether it changed. Problems only produce warnings."""
-    instance.accept_settings()
-    has_changed = instance.config.write()
+    has_changed = instance.accept_settings() | instance.config.write()
+    errors = configuration_errors(instance, configuration)
+    if not (has_changed or errors or configuration.pending_restart):
+        instance.config.confirm_settings()
     try:
         has_changed |= instance.config.redirect_old_server() | _update_access_rules(instance, configuration)
     except OSError as error:
         instance.warnings.append(f"cannot write {instance.config.hba_file()}: {error}")
     if has_changed:
         instance.server.reload()
-    instance.warnings += configuration_errors(instance, configuration)
+    instance.warnings += errors
     instance.warnings += instance.config.overrides()
     _check_installation(instance)
     return has_changed

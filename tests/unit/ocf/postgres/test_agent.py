@@ -333,6 +333,32 @@ def test_the_administrator_s_settings_apply_or_are_reported(pair):
     pair.until(lambda: a.sql("show synchronous_commit") == "on")
 
 
+def test_settings_that_prevent_the_start_fall_back_to_the_last_working_ones(pair):
+    a = pair.a
+    pair.settings = "work_mem=7MB"
+    pair.until(lambda: not any(pair.directory.glob("*/data/*working*")) and a.sql("show work_mem") == "7MB")
+    pair.settings = "work_mem=8MB; shared_preload_libraries=pg_stat_statement"
+    pair.until(lambda: 'could not access file "pg_stat_statement"' in pair.b.note and pair.is_redundant(a))
+    a.act("demote")
+    pair.everywhere("stop")
+    pair.everywhere("start")
+    pair.promote(a)
+    for node in pair.nodes:
+        assert node.sql("show work_mem") == "7MB"
+        assert "settings was not applied: the server does not start with it" in node.note
+    pair.settings = "shared_preload_libraries=pg_stat_statements"
+    pair.until(lambda: pair.b.sql("show shared_preload_libraries") == "pg_stat_statements" and not pair.b.note)
+
+
+def test_a_crashed_primary_restarts_despite_pending_settings_that_prevent_it(pair):
+    a = pair.a
+    pair.settings = "shared_preload_libraries=missing"
+    pair.until(lambda: "restart pending" in a.note, a)
+    a.pg_ctl("stop", "-m", "immediate")
+    assert [a.act(action) for action in ("demote", "promote")] == [Exit.OK] * 2
+    assert a.sql("select pg_is_in_recovery()") == "f"
+
+
 def test_a_syntax_error_is_located_and_changes_no_record(pair):
     a, b = pair.nodes
     for node in pair.nodes:
