@@ -14,7 +14,7 @@ from ocf.postgres import primary, standby, supervision, upkeep
 from ocf.postgres.instance import Instance, Memory
 from ocf.postgres.promotion_rules import NEVER
 from ocf.postgres.queries import QueryError
-from ocf.postgres.records import Report, State
+from ocf.postgres.records import AGENT_ROLE, Report, State
 from ocf.postgres.sync_rules import Mode
 
 _START_S = 10.0
@@ -213,7 +213,7 @@ def _validate(call: Call) -> None:
     require("mode", call.text("mode") in tuple(Mode), "sync, strict or async")
     role = call.text("replication_user")
     require("replication_user", re.fullmatch(r"[a-z_][a-z0-9_]{0,62}", role), "a role name in lower case")
-    require("replication_user", role != call.text("user"), "a dedicated role")
+    require("replication_user", role not in (call.text("user"), AGENT_ROLE), "a dedicated role")
     require("replication_network", re.fullmatch(r"[\w.:/-]+", call.text("replication_network")), "a pg_hba address")
     if not re.fullmatch(r"[ -~]+", call.text("replication_password")):
         fail(Exit.NOT_CONFIGURED, "parameter replication_password: only printable ASCII characters are allowed")

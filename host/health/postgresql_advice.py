@@ -27,8 +27,7 @@ _ADVICE = {
 }
 _AUTOMATIC = "The agent repairs this standby automatically. If the problem persists, check the database's log"
 _ADVICE_FOR_OWN_AGENT = _ADVICE | {
-    Fault.AUTHENTICATION: "If the replication role's password was changed in the database, set it in the cluster with "
-    "'crm resource secret {name} set replication_password'",
+    Fault.AUTHENTICATION: "The agent restores the role's password. If the problem persists, check pg_hba.conf on the primary",
     Fault.WAL_REMOVED: _AUTOMATIC,
     Fault.DIVERGED: _AUTOMATIC,
     Fault.COMMITS_BLOCKED: "Start a synchronous standby, correct any error that the agent reports, or end maintenance",

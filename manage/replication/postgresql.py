@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from ipc.transport.safe_decoding import from_json
 from manage.replication.containers import exec_command
 from ocf.lib.run_program import SYSTEM_PATH
-from ocf.postgres.records import SLOT_PREFIX
+from ocf.postgres.records import AGENT_ROLE, SLOT_PREFIX
 
 _TIMEOUT_S = 10
 _PAUSES_S = (0.2, 0.8, 2.0)
@@ -35,7 +35,9 @@ psql=$(dirname "$(readlink "/proc/$pid/exe" || echo /usr/bin/postgres)")/psql
 [ -x "$psql" ] || psql=psql
 export PGCONNECT_TIMEOUT=5 PGAPPNAME=pacekeeper-health PGCLIENTENCODING=UTF8
 export PGOPTIONS='-c search_path=pg_catalog -c default_transaction_read_only=on -c statement_timeout=5s'
-exec "$psql" -XwqAt -h "${socket:-localhost}" -p "$port" -d postgres -c "$2"
+export PGHOST="${socket:-localhost}" PGPORT="$port" PGDATABASE=postgres
+[ -e "$1/pacekeeper_applied.conf" ] && "$psql" -XwqAt -U "$3" -c '' 2>/dev/null && export PGUSER="$3"
+exec "$psql" -XwqAt -c "$2"
 """
 _STATE = """
 select json_strip_nulls(json_build_object(
@@ -209,7 +211,8 @@ def _observe(query: PostgresQuery) -> PostgresState:
 def _run(query: PostgresQuery, statement: str) -> str:
     """Return the single value that a statement selects, or an empty string. Raises OSError."""
     prefix = exec_command(query.container, f"--user={query.user}") if query.container else _as_user(query.user)
-    command = ["timeout", "-s", "KILL", str(_TIMEOUT_S), *prefix, "sh", "-c", _PSQL, "sh", query.pgdata, statement]
+    arguments = query.pgdata, statement, AGENT_ROLE
+    command = ["timeout", "-s", "KILL", str(_TIMEOUT_S), *prefix, "sh", "-c", _PSQL, "sh", *arguments]
     with subprocess.Popen(
         command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd="/",
         env=None if query.container else {"PATH": SYSTEM_PATH},

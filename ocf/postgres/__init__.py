@@ -6,7 +6,7 @@ The pure core:
 - `promotion_rules`: which instance may be promoted.
 - `sync_rules`: which standbys the primary waits for and records.
 - `repair_rules`: whether a standby needs a rewind or a clone.
-- `config_text`, `hba_text`: the agent's parts of postgresql.auto.conf and pg_hba.conf.
+- `config_text`, `hba_text`: the agent's parts of postgresql.auto.conf, pg_hba.conf and pg_ident.conf.
 
 The I/O shell:
 

@@ -1,4 +1,4 @@
-"""Maintains the agent's block in the administrator's pg_hba.conf. All other lines stay as they are."""
+"""Maintains the agent's blocks in the administrator's pg_hba.conf and pg_ident.conf. All other lines stay as they are."""
 
 import os
 from collections.abc import Mapping
@@ -16,17 +16,27 @@ from ocf.postgres.queries import Queries
 class AccessRules:
     """The pg_hba.conf of an instance. Methods that return a boolean report whether the server must reload."""
 
-    def __init__(self, installation: Installation, path: Path) -> None:
+    def __init__(self, installation: Installation, path: Path, ident_file: Path) -> None:
         self._installation = installation
         self.path = path
+        self._ident_file = ident_file
 
     def block(self) -> Block | None:
         """Return the agent's block, or None if the file has none."""
         return hba_text.parse_block(self._installation.read(self.path))
 
     def restore_block(self) -> bool:
-        """Add the rule for the agent's own login if the block is missing. Raises OSError."""
-        return self.path.is_file() and self.block() is None and self._write(Block())
+        """Add the rules for the agent's own login if the block is missing. Raises OSError."""
+        return self.block() is None and self.admit_system_user(True)
+
+    def admit_system_user(self, is_needed: bool) -> bool:
+        """Add or remove the temporary rule for the system user. Raises OSError."""
+        return self._write(replace(self.block() or Block(), admits_system_user=is_needed))
+
+    def update_map(self) -> bool:
+        """Map the system user to the agent's role. Raises OSError."""
+        old = self._installation.read(self._ident_file)
+        return self._replace(self._ident_file, old, hba_text.with_map(old, self._installation.call.text("user")))
 
     def update_replication(self, addresses: Mapping[str, tuple[str, ...]], *, needs_tls: bool) -> bool:
         """Allow replication from the given nodes. A node without addresses keeps its earlier ones. Raises OSError."""
@@ -57,15 +67,20 @@ class AccessRules:
         installation = self._installation
         names = tuple(map(installation.call.text, ("user", "replication_user", "replication_network")))
         old = installation.read(self.path)
-        if not old or (new := hba_text.with_block(old, block, *names)) == old:
-            return False  # An editor may have just truncated the file.
-        target = Path(os.path.realpath(self.path))
+        # An editor may have just truncated the file.
+        return bool(old) and self._replace(self.path, old, hba_text.with_block(old, block, *names))
+
+    def _replace(self, path: Path, old: str, new: str) -> bool:
+        if new == old:
+            return False
+        installation, target = self._installation, Path(os.path.realpath(path))
         with installation.as_owner():
-            is_own = target.stat().st_uid == os.geteuid() and os.access(target.parent, os.W_OK, effective_ids=True)
+            is_own = not target.exists() or target.stat().st_uid == os.geteuid()
+            is_own = is_own and os.access(target.parent, os.W_OK, effective_ids=True)
         if is_own:
             return installation.write(target, new)
         # The database's user chooses the path, so root creates no file and changes no file with another name.
-        if target.name != "pg_hba.conf":
+        if target.name not in ("pg_hba.conf", "pg_ident.conf"):
             raise PermissionError(f"user {installation.owner.pw_name} must own {target} and its directory")
         with open(os.open(target, os.O_RDWR | os.O_NOFOLLOW), "r+b") as file:
             if file.read().decode(errors="surrogateescape") != old:

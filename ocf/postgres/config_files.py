@@ -65,9 +65,13 @@ class ConfigFiles:
         """Return the path of the administrator's pg_hba.conf. Raises AgentError."""
         return self._installation.pgdata / (self.value("hba_file") or "pg_hba.conf")
 
+    def ident_file(self) -> Path:
+        """Return the path of the administrator's pg_ident.conf. Raises AgentError."""
+        return self._installation.pgdata / (self.value("ident_file") or "pg_ident.conf")
+
     def paths(self) -> list[str]:
         """Return the files and directories that make up the configuration. Raises AgentError."""
-        return sorted(map(str, {self.hba_file(), self._auto, *self._paths}))
+        return sorted(map(str, {self.hba_file(), self.ident_file(), self._auto, *self._paths}))
 
     def standby_names(self) -> str:
         """Return the wait set that the agent last wrote."""

@@ -1,4 +1,4 @@
-"""Parses and formats the block of rules that the agent keeps at the top of the administrator's pg_hba.conf."""
+"""Parses and formats the blocks that the agent keeps at the top of the administrator's pg_hba.conf and pg_ident.conf."""
 
 import ipaddress
 import re
@@ -7,9 +7,13 @@ from contextlib import suppress
 
 from msgspec import Struct
 
+from ocf.postgres.records import AGENT_ROLE
+
 MEMBERS = "members"
 """The value of `replication_network` that allows only the addresses of the cluster's nodes."""
 _BEGIN = "# BEGIN Pacekeeper: this block is generated. Add your rules below it, or to the resource parameter 'hba'."
+_BEGIN_MAP = "# BEGIN Pacekeeper: this block is generated. Add your maps below it."
+_SYSTEM_USER_RULE = re.compile(r'^local postgres "[^"]*" peer\r?$', re.MULTILINE)
 _PARAMETER = "# From the resource parameter 'hba':"
 _END = "# END Pacekeeper"
 _BLOCK = re.compile(r"^# BEGIN Pacekeeper\b.*?^# END Pacekeeper[^\n]*\n?", re.MULTILINE | re.DOTALL)
@@ -24,6 +28,11 @@ class Block(Struct, frozen=True):
     rules: tuple[str, ...] = ()
     """The lines of the `hba` parameter."""
     needs_tls: bool = False
+    admits_system_user: bool = True
+    """Whether the agent logs in as the system user, because its own role does not work yet.
+
+    That rule hides the administrator's rule for the same user, so it is temporary.
+    """
 
 
 def parse_block(text: str) -> Block | None:
@@ -34,13 +43,20 @@ def parse_block(text: str) -> Block | None:
     addresses: dict[str, tuple[str, ...]] = {}
     for address, node in _NODE_RULE.findall(own):
         addresses[node] = (*addresses.get(node, ()), address)
-    return Block(addresses, tuple(rules.splitlines()[1:-1]), "\nhostssl " in own)
+    return Block(addresses, tuple(rules.splitlines()[1:-1]), "\nhostssl " in own, bool(_SYSTEM_USER_RULE.search(own)))
 
 
 def with_block(text: str, block: Block, system_user: str, role: str, network: str) -> str:
     """Return a pg_hba.conf that contains this block. An existing block is replaced where it is."""
     allow = f'{"hostssl" if block.needs_tls else "host"} replication,postgres "{role}"'
-    lines = [_BEGIN, f'local postgres "{system_user}" peer']
+    lines = [
+        _BEGIN,
+        f'local postgres "{AGENT_ROLE}" peer map={AGENT_ROLE}',
+        f'local replication,all "{AGENT_ROLE}" reject',
+        f'host replication,all "{AGENT_ROLE}" all reject',
+    ]
+    if block.admits_system_user:
+        lines.append(f'local postgres "{system_user}" peer')
     if network == MEMBERS:
         for node, addresses in sorted(block.addresses.items()):
             lines += [f"{allow} {each} scram-sha-256 # {node}" for each in _host_networks(addresses)]
@@ -48,6 +64,15 @@ def with_block(text: str, block: Block, system_user: str, role: str, network: st
     else:
         lines.append(f"{allow} {network} scram-sha-256")
     lines += [_PARAMETER, *block.rules, _END] if block.rules else [_END]
+    return _with_lines(text, lines)
+
+
+def with_map(text: str, system_user: str) -> str:
+    """Return a pg_ident.conf that lets the system user log in as the agent's role."""
+    return _with_lines(text, [_BEGIN_MAP, f'{AGENT_ROLE} "{system_user}" "{AGENT_ROLE}"', _END])
+
+
+def _with_lines(text: str, lines: list[str]) -> str:
     new = "".join(f"{line}\n" for line in lines)
     match = _BLOCK.search(text)
     if match is None:

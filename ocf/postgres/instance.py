@@ -19,13 +19,14 @@ from ocf.postgres.data_directory import DataDirectory
 from ocf.postgres.installation import Installation
 from ocf.postgres.promotion_rules import OwnWal, Verdict, judge
 from ocf.postgres.queries import Queries
-from ocf.postgres.records import Report
+from ocf.postgres.records import AGENT_ROLE, Report
 from ocf.postgres.repair_jobs import RepairJobs
 from ocf.postgres.server import Server
 from ocf.processes import Process, lives, process
 
 FULL_CHECK_S = 10.0
 """The longest time between two monitors that query the server and the cluster."""
+_RELOAD_S = 0.2
 
 
 class SteadyState(Struct, frozen=True):
@@ -78,7 +79,7 @@ class Memory(Struct, omit_defaults=True):
     is_misconfigured: bool = False
     last_archiving: float | None = None
     role_digest: str = ""
-    """Identifies the password that this primary has given the replication role."""
+    """Identifies the roles as this primary last wrote them, and the replication password."""
     waits_since: int | None = None
     """An LSN that was read after the wait set stopped being empty."""
     leaving: dict[str, float] = {}
@@ -103,7 +104,7 @@ class Instance:
         self.config = ConfigFiles(installation)
         self.server = Server(installation, self.data)
         self.backlog = ArchiveBacklog(installation)
-        self.queries = Queries(installation)
+        self.queries = Queries(installation, self._login_role, self._admit_system_user)
         self.jobs = RepairJobs(installation, self.data)
         self.cluster = Cluster(installation.resource, self.node, self.data, call.text("pgdata"))
         self.notes: list[str] = []
@@ -221,7 +222,20 @@ class Instance:
     @property
     def access_rules(self) -> AccessRules:
         """The instance's pg_hba.conf. Raises AgentError."""
-        return AccessRules(self.installation, self.config.hba_file())
+        return AccessRules(self.installation, self.config.hba_file(), self.config.ident_file())
+
+    def _login_role(self) -> str:
+        with suppress(AgentError, OSError):
+            if (block := self.access_rules.block()) and not block.admits_system_user:
+                return AGENT_ROLE
+        return self.call.text("user")
+
+    def _admit_system_user(self) -> None:
+        """Regain access after the agent's role or its map was removed, as by a restore."""
+        with suppress(AgentError, OSError):
+            if self.access_rules.admit_system_user(True):
+                self.server.reload()
+                time.sleep(_RELOAD_S)
 
     def launch_standby(self) -> None:
         """Start the server as a standby that follows no primary yet."""

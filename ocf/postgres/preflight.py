@@ -159,5 +159,6 @@ def _configuration_problems(instance: Instance, standbys: int) -> Iterator[str]:
     for name, needed in (("max_wal_senders", standbys + 1), ("max_replication_slots", standbys)):
         if (value := settings.get(name) or config.configured(name)).isdecimal() and int(value) < needed:
             yield f"{name} is {value}, but at least {needed} are needed"
-    if not config.hba_file().is_file():
-        yield f"{config.hba_file()} does not exist"
+    for path in (config.hba_file(), config.ident_file()):
+        if not path.is_file():
+            yield f"{path} does not exist"

@@ -192,7 +192,8 @@ def maintain(instance: Instance) -> None:
         upkeep.archive_backlog(instance)
         if upkeep.apply_parameters(instance, status.configuration):
             is_settled = False
-        _update_role(instance)
+        if _update_roles(instance, status):
+            is_settled = False
         _update_slots(instance, status)
         needs_copy = any(each.state is State.EMPTY for each in instance.cluster.reports.values())
         config_copy.offer(instance.installation, is_wanted=needs_copy and instance.call.flag("copy_config"))
@@ -373,11 +374,16 @@ def _update_scores(instance: Instance) -> None:
             instance.cluster.set_score(node, HOLDER_SCORE if can_take_over else NEVER)
 
 
-def _update_role(instance: Instance) -> None:
-    digest = hashlib.sha256((instance.memory.token + instance.call.text("replication_password")).encode()).hexdigest()
-    if digest != instance.memory.role_digest:
-        instance.queries.ensure_role()
-        instance.memory.role_digest = digest
+def _update_roles(instance: Instance, status: PrimaryStatus) -> bool:
+    """Write the agent's roles if they or the password have changed, and return whether that was necessary."""
+
+    def digest(roles: str) -> str:
+        return hashlib.sha256((roles + instance.call.text("replication_password")).encode()).hexdigest()
+
+    if digest(status.roles) == instance.memory.role_digest:
+        return False
+    instance.memory.role_digest = digest(instance.queries.ensure_roles())
+    return True
 
 
 def _update_slots(instance: Instance, status: PrimaryStatus) -> None:

@@ -5,7 +5,7 @@ import hmac
 import os
 import socket
 from base64 import b64encode
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 
 import msgspec
@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from ocf.postgres.config_text import format_conninfo
 from ocf.postgres.installation import Installation
-from ocf.postgres.records import SLOT_PREFIX
+from ocf.postgres.records import AGENT_ROLE, SLOT_PREFIX
 from ocf.postgres.sync_rules import Slot
 
 _REACH_S = 0.5
@@ -36,9 +36,12 @@ _HBA_ERRORS = """
     select coalesce(to_json(rule) ->> 'file_name', current_setting('hba_file')) as file, line_number as line,
         coalesce(error, 'invalid rule') as error
     from pg_hba_file_rules as rule where error is not null or type is null"""
+_ROLES = f"""(select encode(sha256(convert_to(concat(array_agg(role order by oid)), 'SQL_ASCII')), 'hex')
+    from pg_authid as role where rolreplication or rolname = '{AGENT_ROLE}')"""
 _CONFIGURATION = f"""
     json_build_object('pending_restart', :'pending'::text[], 'can_reload', :'can_reload'::boolean,
         'has_tls', current_setting('ssl')::boolean, 'has_tls_client', exists(select from pg_stat_ssl where ssl),
+        'has_agent_role', exists(select from pg_roles where rolname = '{AGENT_ROLE}' and rolsuper and rolcanlogin),
         'errors', array(select to_json(each) from (
             select coalesce(sourcefile, current_setting('config_file')) as file, coalesce(sourceline, 0) as line,
                 concat(name || ': ', error) as error
@@ -79,6 +82,7 @@ class Configuration(Struct, frozen=True):
     has_tls: bool = False
     has_tls_client: bool = False
     """Whether TLS is known to work. The setting is on even if a reload could not load the certificate."""
+    has_agent_role: bool = False
     errors: list[FileError] = []
 
 
@@ -95,6 +99,8 @@ class PrimaryStatus(Struct, frozen=True):
     sender_pids: list[int]
     writable_s: float
     """The time since the server started or recovered from a crash."""
+    roles: str
+    """A hash that changes with the agent's roles, including their passwords."""
     configuration: Configuration
 
 
@@ -103,7 +109,7 @@ _PRIMARY_STATUS = f"""
         pg_current_wal_insert_lsn() - '0/0' as inserted, redo_lsn - '0/0' as checkpoint_start,
         timeline_id as checkpoint_timeline, current_setting('synchronous_standby_names') as standby_names,
         (select coalesce(extract(epoch from now() - min(backend_start)), 0) from pg_stat_activity
-            where backend_type = 'walwriter') as writable_s, {_CONFIGURATION},
+            where backend_type = 'walwriter') as writable_s, {_ROLES} as roles, {_CONFIGURATION},
         (select coalesce(json_object_agg(slot_name, json_build_object(
                 'is_connected', pid is not null, 'flushed', coalesce(flush_lsn, restart_lsn, '0/0') - '0/0',
                 'replayed', coalesce(replay_lsn, '0/0') - '0/0',
@@ -176,7 +182,12 @@ _SOURCE_STATUS = f"""
 class Queries:
     """Runs SQL through `psql`. Methods raise QueryError."""
 
-    def __init__(self, installation: Installation) -> None:
+    def __init__(
+        self, installation: Installation, login_role: Callable[[], str], on_rejection: Callable[[], None]
+    ) -> None:
+        """`login_role` returns the role for the local server. `on_rejection` is called if the agent's own is rejected."""
+        self._login_role = login_role
+        self._on_rejection = on_rejection
         self._installation = installation
         self._call = installation.call
 
@@ -228,6 +239,12 @@ class Queries:
         """Return whether the local server responds at all, if only to reject a connection."""
         return self._installation.run("pg_isready", "--timeout=10", "-d", self.conninfo()).code in (0, 1)
 
+    def admits_agent_role(self) -> bool:
+        """Return whether the agent can log in to the local server with its own role."""
+        with suppress(QueryError):
+            return self._psql("show is_superuser", self.conninfo(role=AGENT_ROLE), {}) == "on"
+        return False
+
     def hba_errors(self) -> list[FileError]:
         """Return the errors in the pg_hba.conf on disk."""
         return msgspec.json.decode(
@@ -261,34 +278,50 @@ class Queries:
             select pg_create_physical_replication_slot(wanted, true) from unnest('{{{",".join(created)}}}'::name[])
                 as wanted where wanted not in (select slot_name from pg_replication_slots)""")
 
-    def ensure_role(self) -> None:
-        """Create or update the role that standbys use for streaming, cloning and rewinding."""
+    def ensure_roles(self) -> str:
+        """Create or update the agent's role and the standbys' role. Return the new value of `PrimaryStatus.roles`."""
         role, verifier = self._call.text("replication_user"), _scram_verifier(self._call.text("replication_password"))
-        self._run(f"""
+        return self._run(f"""
             begin;
+            select 'create role {AGENT_ROLE}' where to_regrole('{AGENT_ROLE}') is null \\gexec
+            alter role {AGENT_ROLE} login superuser password null;
             select 'create role "{role}"' where to_regrole('"{role}"') is null \\gexec
             alter role "{role}" login replication password '{verifier}';
             grant connect on database postgres to "{role}";
             grant pg_read_all_stats to "{role}";
             grant execute on function {_REWIND_FUNCTIONS} to "{role}";
+            select {_ROLES};
             commit""")
 
-    def conninfo(self, host: str = "") -> str:
+    def conninfo(self, host: str = "", role: str = "") -> str:
         """Return the connection string for another node, or by default for the local server."""
         call = self._call
         common = format_conninfo(port=call.number("port"), dbname="postgres")
         if not host:
-            return f"{common} {format_conninfo(host=call.text('socketdir'), user=call.text('user'))}"
+            return f"{common} {format_conninfo(host=call.text('socketdir'), user=role or self._login_role())}"
         timeouts = "connect_timeout=5 keepalives_idle=5 keepalives_interval=2 keepalives_count=5 tcp_user_timeout=15000"
         return f"{common} {format_conninfo(host=host, user=call.text('replication_user'))} {timeouts}"
 
     def _run(self, sql: str, host: str = "") -> str:
-        variables = {"PGOPTIONS": _SESSION, "PGAPPNAME": "pacekeeper agent"}
         if host:
-            variables["PGPASSWORD"] = self._call.text("replication_password")
+            return self._psql(sql, self.conninfo(host), {"PGPASSWORD": self._call.text("replication_password")})
+        try:
+            return self._psql(sql, self.conninfo(), {})
+        except QueryError as error:
+            if self._login_role() != AGENT_ROLE:
+                raise
+            # Each rejection names the role, in any language. A statement fails if the role has lost its privileges.
+            is_rejected = AGENT_ROLE in str(error) if error.is_connection_error else not self.admits_agent_role()
+            if not is_rejected:
+                raise
+        self._on_rejection()
+        return self._psql(sql, self.conninfo(), {})
+
+    def _psql(self, sql: str, conninfo: str, secrets: dict[str, str]) -> str:
+        variables = {"PGOPTIONS": _SESSION, "PGAPPNAME": "pacekeeper agent", **secrets}
         # Blocked commits can occupy all ordinary connections. Replication connections have their own limit.
         for kind in ("off", "database"):
-            arguments = ("-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", f"{self.conninfo(host)} replication={kind}")
+            arguments = ("-XAtqw", "-v", "ON_ERROR_STOP=1", "-d", f"{conninfo} replication={kind}")
             done = self._installation.run("psql", *arguments, stdin=sql, variables=variables)
             if done.code != _BAD_CONNECTION or "timeout expired" in done.errors:
                 break

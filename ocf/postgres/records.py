@@ -14,6 +14,8 @@ from msgspec import Struct
 from ipc.bundle_mounts import REPLICATION
 
 SLOT_PREFIX = "pacekeeper_"
+AGENT_ROLE = "pacekeeper_agent"
+"""The superuser as which the agent and the health checks log in to the local server."""
 RECORD_SET_SUFFIX = "-replication-record"
 
 

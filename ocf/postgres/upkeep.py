@@ -47,7 +47,7 @@ def _update_access_rules(instance: Instance, configuration: Configuration) -> bo
     memory, rules, reports = instance.memory, instance.access_rules, instance.cluster.reports
     addresses = {name: reports[name].addresses if name in reports else () for name in instance.cluster.state.nodes}
     needs_tls = configuration.has_tls and (configuration.has_tls_client or (rules.block() or Block()).needs_tls)
-    has_changed = rules.update_replication(addresses, needs_tls=needs_tls)
+    has_changed = rules.update_replication(addresses, needs_tls=needs_tls) | _update_login(instance, configuration)
     if (parameter := instance.call.text("hba")) != memory.rejected_rules[0] or not parameter:
         try:
             return rules.update_parameter(instance.queries) or has_changed
@@ -55,6 +55,19 @@ def _update_access_rules(instance: Instance, configuration: Configuration) -> bo
             memory.rejected_rules = parameter, str(error)
     instance.warnings.append(f"the parameter hba was not applied: {memory.rejected_rules[1]}")
     return has_changed
+
+
+def _update_login(instance: Instance, configuration: Configuration) -> bool:
+    """Remove the temporary rule for the system user as soon as the agent's own role works."""
+    rules = instance.access_rules
+    try:
+        if rules.update_map():
+            return True
+    except OSError as error:
+        instance.warnings.append(f"cannot write {instance.config.ident_file()}: {error}")
+    if not configuration.has_agent_role or not (rules.block() or Block()).admits_system_user:
+        return False
+    return instance.queries.admits_agent_role() and rules.admit_system_user(False)
 
 
 def _check_installation(instance: Instance) -> None:

@@ -107,7 +107,7 @@ def test_five_faults_with_the_pgsql_agent() -> None:
         pair.reports("wal-removed", "has already been removed")
 
 
-def test_the_faults_that_pacekeepers_agent_cannot_repair() -> None:
+def test_the_faults_with_pacekeepers_agent() -> None:
     with plain_pair() as site, closing(Database(site.lab)) as database:
         database.create(mode="strict")
         pair = Pair(site.lab, database.wait_until_redundant())
@@ -117,4 +117,4 @@ def test_the_faults_that_pacekeepers_agent_cannot_repair() -> None:
         pair.block_port()
         pair.is_healthy()
         pair.sql(f"alter role pacekeeper password 'rotated'; {DISCONNECT}")
-        pair.reports("authentication", "password authentication failed")
+        pair.is_healthy()

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from manage.replication.postgresql import PostgresQuery, query_postgresql
 from ocf.agent import Exit
 from ocf.postgres import standby as standby_role
 from ocf.postgres import upkeep
@@ -384,6 +385,34 @@ def test_the_real_access_rules_apply_and_a_replaced_file_is_completed(pair):
     pair.until(lambda: "rejects connection" in a.sql("select", database="template1"))
     rules = a.sql("select address, auth_method from pg_hba_file_rules where user_name = '{pacekeeper}'")
     assert rules.split() == ["127.0.0.1|scram-sha-256", "all|reject"]
+
+
+def has_own_login(pair):
+    return not any('local postgres "postgres"' in (each.data / "pg_hba.conf").read_text() for each in pair.nodes)
+
+
+def test_the_administrator_s_rule_for_the_superuser_applies(pair):
+    a, b = pair.nodes
+    for node in pair.nodes:
+        (node.data / "pg_hba.conf").write_text("local all postgres scram-sha-256\n")
+    pair.until(lambda: has_own_login(pair) and all("password" in each.sql("select") for each in pair.nodes))
+    a.act("demote")
+    assert b.act("promote") == Exit.OK
+    pair.until(lambda: pair.record.vouches_for("a", a.report.token))
+    assert has_own_login(pair)
+    assert query_postgresql(PostgresQuery(str(b.data), "postgres")).synchronous == ("pacekeeper_a",)
+
+
+def test_the_agent_restores_its_roles_and_its_map(pair):
+    a = pair.a
+    roles = "select count(*) from pg_roles where rolname = 'pacekeeper_agent' and rolsuper"
+    for change in ("drop role pacekeeper_agent", "alter role pacekeeper_agent nosuperuser", ""):
+        pair.until(lambda: has_own_login(pair))
+        (a.data / "pg_ident.conf").write_text("" if not change else (a.data / "pg_ident.conf").read_text())
+        assert a.sql(change, "select pg_reload_conf()") == "t"
+        pair.until(lambda: a.sql(roles) == "1" and "pacekeeper_agent" in (a.data / "pg_ident.conf").read_text())
+    a.sql("alter role pacekeeper password 'old'", "select pg_terminate_backend(pid, 9000) from pg_stat_replication")
+    pair.until(lambda: pair.is_redundant(a) and has_own_login(pair))
 
 
 def test_tls_is_required_only_if_it_works(pair):
