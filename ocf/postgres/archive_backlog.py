@@ -109,7 +109,8 @@ class ArchiveBacklog:
             lines.append(f"[ -e {shlex.quote(str(path))} ] && {attempt} && rm {files}")
         script = self.directory / "archive.sh"
         self._installation.write(script, "".join(f"{line}\n" for line in lines))
-        self._installation.spawn(["flock", "-n", "-o", str(self.directory), "sh", str(script)], self.log)
+        job = ["flock", "-n", "-o", str(self.directory), "sh", str(script)]
+        self._installation.spawn(job, self.log, self._installation.server_variables())
 
 
 def _substitute(command: str, values: dict[str, str]) -> str:

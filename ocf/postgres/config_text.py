@@ -56,6 +56,11 @@ def values_in(text: str) -> dict[str, str]:
     return {each.name: each.value for each in parse_config(text)}
 
 
+def parse_environment(text: str) -> dict[str, str]:
+    """Return the variables in Debian's file `environment`. It has the same syntax, but its names keep their case."""
+    return {match[1]: match[3] or _unescape(match[2]) for match in map(_LINE.fullmatch, text.split("\n")) if match}
+
+
 def _unescape(text: str) -> str:
     return re.sub(r"''|\\(.)", lambda match: _ESCAPES.get(match[1], match[1]) if match[1] else "'", text)
 

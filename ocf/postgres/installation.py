@@ -12,6 +12,7 @@ from ipc.files.atomic_write import replace_file
 from ipc.system.programs import ProgramError, ProgramResult, ProgramTimeout, run_program
 from ocf.agent import Call, Exit, fail
 from ocf.lib.run_program import SYSTEM_PATH
+from ocf.postgres.config_text import parse_environment
 from ocf.state_file import head_of
 
 OLDEST_VERSION = 15
@@ -77,6 +78,13 @@ class Installation:
         if not existing:
             fail(Exit.NOT_INSTALLED, f"{candidates[-1]} does not exist. Copy its directory from the primary")
         return existing[0]
+
+    def server_variables(self) -> dict[str, str]:
+        """Return the variables that Debian's tools would give the server. Raises AgentError."""
+        variables = parse_environment(self.read(self.own_config().with_name("environment")))
+        if "PATH" in variables:  # `spawn` needs the system's programs.
+            variables["PATH"] += f":{SYSTEM_PATH}"
+        return variables
 
     def sibling(self, suffix: str) -> Path:
         """Return a path beside the data directory, which a rewind or clone does not overwrite."""

@@ -117,7 +117,7 @@ class Server:
         options += [f"{name}={value}" for name, value in settings.items()]
         command = [str(installation.bindir / "postgres"), "-D", str(installation.pgdata)]
         command += [word for option in options for word in ("-c", option)]
-        pid = installation.spawn(command, installation.logfile)
+        pid = installation.spawn(command, installation.logfile, installation.server_variables())
         wait_for(lambda: self.postmaster() or not processes.process(pid), _LAUNCH_S, growing_pause)
 
     def reload(self) -> None:

@@ -482,6 +482,25 @@ def test_a_failover_archives_the_wal_that_the_lost_primary_has_left(accepts_dupl
         assert "archive" not in b.note
 
 
+def test_the_server_and_the_backlog_get_the_variables_of_the_file_environment(pair):
+    a, b = pair.nodes
+    archive = a.home / "archive"
+    for node in pair.nodes:
+        node.append("environment", f"Archive_To = '{archive}'  # a comment")
+    pair.settings = "archive_mode=on; archive_command='cp %p ${Archive_To:?}/%f'"
+    a.act("demote")
+    pair.everywhere("stop")
+    pair.everywhere("start")
+    pair.promote(a)
+    backlog = a.sql("insert into t values (2)", "select pg_walfile_name(pg_switch_wal() - 1)")
+    a.act("demote")
+    archive.mkdir()
+    shutil.chown(archive, "postgres")
+    pair.promote(b)
+    current = b.sql("insert into t values (3)", "select pg_walfile_name(pg_switch_wal() - 1)")
+    pair.until(lambda: {backlog, current} <= set(os.listdir(archive)))
+
+
 def test_a_hung_archiver_does_not_block_a_demotion():
     with pair_of_servers() as pair:
         pair.settings = "archive_mode=on; archive_command='sleep 900; false'"
