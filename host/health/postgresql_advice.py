@@ -27,7 +27,7 @@ _ADVICE = {
 }
 _AUTOMATIC = "The agent repairs this standby automatically. If the problem persists, check the database's log"
 _ADVICE_FOR_OWN_AGENT = _ADVICE | {
-    Fault.AUTHENTICATION: "The agent restores the role's password. If the problem persists, check pg_hba.conf on the primary",
+    Fault.AUTHENTICATION: "The agent restores the password. If the problem persists, check the primary's pg_hba.conf",
     Fault.WAL_REMOVED: _AUTOMATIC,
     Fault.DIVERGED: _AUTOMATIC,
     Fault.COMMITS_BLOCKED: "Start a synchronous standby, correct any error that the agent reports, or end maintenance",

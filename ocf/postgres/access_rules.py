@@ -1,4 +1,4 @@
-"""Maintains the agent's blocks in the administrator's pg_hba.conf and pg_ident.conf. All other lines stay as they are."""
+"""Maintains the agent's blocks in pg_hba.conf and pg_ident.conf. All other lines stay as they are."""
 
 import os
 from collections.abc import Mapping

@@ -34,7 +34,7 @@ class ConfigFiles:
         self._applied = installation.pgdata / "pacekeeper_applied.conf"
         self._parameter = installation.pgdata / "pacekeeper_settings.conf"
         self._working = installation.pgdata / "pacekeeper_working_settings.conf"
-        """The last `settings` with which the server was known to start. It exists only while the new ones are untried."""
+        """The last `settings` that the server has run with. The file exists only while the new ones are untried."""
         self._passfile = installation.pgdata / "pacekeeper.pgpass"
         self._paths: list[Path] = []
 

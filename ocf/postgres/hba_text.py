@@ -1,4 +1,4 @@
-"""Parses and formats the blocks that the agent keeps at the top of the administrator's pg_hba.conf and pg_ident.conf."""
+"""Parses and formats the blocks that the agent keeps at the top of pg_hba.conf and pg_ident.conf."""
 
 import ipaddress
 import re

@@ -185,7 +185,7 @@ class Queries:
     def __init__(
         self, installation: Installation, login_role: Callable[[], str], on_rejection: Callable[[], None]
     ) -> None:
-        """`login_role` returns the role for the local server. `on_rejection` is called if the agent's own is rejected."""
+        """`login_role` returns the role for the local server. `on_rejection` is called if `AGENT_ROLE` fails."""
         self._login_role = login_role
         self._on_rejection = on_rejection
         self._installation = installation

@@ -376,7 +376,7 @@ def test_a_syntax_error_is_located_and_changes_no_record(pair):
 def test_the_real_access_rules_apply_and_a_replaced_file_is_completed(pair):
     a = pair.a
     (a.data / "banned").write_text("postgres\n")
-    (a.data / "pg_hba.conf").write_text("local template1 @banned reject\n")
+    (a.data / "pg_hba.conf").write_text("local template1 @banned reject\nlocal all all peer\n")
     pair.parameters["hba"] = "host all all all guess"
     pair.settings = "work_mem=plenty"
     a.act("monitor")
