@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from ocf.postgres import promotion_rules, repair_rules, sync_rules
 from ocf.postgres.sync_rules import Mode
 from tests.unit.ocf.postgres.administrator import AdministeredModel
+from tests.unit.ocf.postgres.maintenance import MaintainedModel
 from tests.unit.ocf.postgres.model import LostCommit, Model
 
 STEPS = 1000
@@ -48,6 +49,19 @@ def test_manual_work_loses_only_commits_whose_loss_is_confirmed(mode, seeds):
         seen += model.seen
     actions = {"restart", "stop", "promote_by_hand", "recover_to_a_point", "copy_back", "upgrade", "delete"}
     assert seen.keys() >= {*actions, "adoption", "forced promotion"}
+
+
+@pytest.mark.parametrize("seeds", [20, pytest.param(1500, marks=long)])
+@pytest.mark.parametrize("mode", [Mode.SYNC, Mode.STRICT])
+def test_maintenance_loses_no_commit(mode, seeds):
+    releases = 0
+    for seed in range(seeds):
+        model = MaintainedModel(seed, mode)
+        model.run(STEPS)
+        assert model.recover(), f"seed {seed}"
+        assert all(map(model.is_intact, model.nodes)), f"seed {seed}"
+        releases += model.seen["release beside an unfenced peer"]
+    assert bool(releases) == (mode is Mode.SYNC)
 
 
 def run_until_loss(mode, first_seed=0, model=Model):
