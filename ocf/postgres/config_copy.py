@@ -13,7 +13,7 @@ _ARCHIVE = "pacekeeper_config.tar"
 _UNPACK = """
     rm -rf "$2.partial"
     mkdir -p "$2.partial" "${1%/*}"
-    base64 -d | tar -xpf - -C "$2.partial"
+    base64 -d | tar --acls -xpf - -C "$2.partial"
     [ ! -e "$1" ] || mv -T "$1" "$2"
     mv -T "$2.partial" "$1" """
 
@@ -24,7 +24,7 @@ def offer(installation: Installation, *, is_wanted: bool) -> None:
     if not is_wanted:
         installation.remove(archive)
     elif not archive.exists():
-        script = 'umask 077; tar -cf "$2.new" -C "$1" . && mv "$2.new" "$2"'
+        script = 'umask 077; tar --acls -cf "$2.new" -C "$1" . && mv "$2.new" "$2"'
         done = installation.run("/bin/sh", "-c", script, "sh", str(installation.own_config().parent), str(archive))
         if done.code:
             raise OSError(f"cannot copy the configuration: {done.errors.strip()}")
