@@ -89,7 +89,7 @@ NOT_SWEPT = {
         "cluster fence-setup",
         "configure fencing_topology",
         "node add",
-        *names("resource", "secret copy-files"),
+        *names("resource", "secret copy-files accept-differences"),
     },
     "It concerns tickets, and the sweep has only one site.": {
         *names("cluster", "geo_init geo_join geo_init_arbitrator"),

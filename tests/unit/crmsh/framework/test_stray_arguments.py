@@ -35,6 +35,7 @@ NEEDS_A_MACHINE = {
     "cluster backup", "cluster copy", "cluster engine", "cluster init", "cluster join", "cluster remote copy",
     "cluster remote delete", "cluster restore", "cluster rolling-restart", "configure default-timeouts",
     "corosync diff", "corosync link add", "corosync link update", "corosync push", "resource copy-files",
+    "resource accept-differences",
     "resource diff-files", "resource restart",
 }  # fmt: skip
 """The commands that fail on a CIB file before they read their arguments."""
