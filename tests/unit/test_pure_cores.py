@@ -49,7 +49,7 @@ SHELLS = {
         "failed_service_logs", "metadata_cache", "python_agent_process", "saved_secrets", "saved_state_files",
         "supervisor_link", "systemd.dbus_client", "systemd.drop_in", "systemd.init_script", "systemd.journal",
         "systemd.operation", "systemd.service_check", "agent_log_relay", "target_watcher", "systemd.start_guards",
-        "systemd.start_permits", "systemd.fstab_guards",
+        "systemd.start_permits", "systemd.fstab_guards", "systemd.cgroups", "systemd.leftovers", "systemd.members",
     },
     "pengine": {"__main__", "local_timezone"},
     "remoted": {
