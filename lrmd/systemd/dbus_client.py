@@ -13,6 +13,7 @@ from jeepney import DBusAddress, DBusErrorResponse, MatchRule, Message, Properti
 from jeepney.io.blocking import DBusConnection, Proxy, open_dbus_connection
 from jeepney.wrappers import unwrap_msg
 
+from lrmd.systemd.resource_units import LOCAL_UNITS
 from lrmd.systemd.unit_states import NO_OP_PROGRAMS, UnitRun, UnitState
 
 _NAME = "org.freedesktop.systemd1"
@@ -98,6 +99,10 @@ class Systemd:
     def is_infrastructure(self, path: str) -> bool:
         """Return whether a unit belongs to the early boot, or is a synchronisation point such as time-sync.target."""
         return not self._get(path, _UNIT, "DefaultDependencies") or bool(self._get(path, _UNIT, "RefuseManualStart"))
+
+    def is_local(self, path: str) -> bool:
+        """Return whether the administrator, rather than a package, has provided a unit's file."""
+        return str(self._get(path, _UNIT, "FragmentPath")).startswith(LOCAL_UNITS)
 
     def ends_by_itself(self, path: str, unit: str) -> bool:
         """Return whether a unit is a oneshot service that does not stay active."""

@@ -1,7 +1,8 @@
 """Determines the units of which a resource consists: its own unit, the units that it triggers, and its parts.
 
 A part names the unit in `PartOf=` or `BindsTo=`. An umbrella unit runs nothing itself, so the units that it starts are
-its parts too. See docs/design/executor.md.
+its parts too. So are the administrator's own units that any other unit starts, such as its workers.
+See docs/design/executor.md.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -81,12 +82,15 @@ class _Search:
         """Yield each related unit, whether it starts with `unit`, and whether it exists only for `unit`."""
         systemd = self._systemd
         parts = systemd.related(path, "ConsistsOf", "BoundBy")
-        pulled = systemd.related(path, *_PULLS) if parts or is_umbrella else []
+        pulled = systemd.related(path, *_PULLS)
         for each in parts:
             yield each, each in pulled, each in pulled
-        for each in pulled if is_umbrella else ():
-            if each not in parts and each.endswith(_RUN_PROGRAMS) and not systemd.is_infrastructure(systemd.load(each)):
-                yield each, True, False
+        for each in pulled:
+            if each not in parts and each.endswith(_RUN_PROGRAMS) and not is_needed_by_machine(each):
+                other = systemd.load(each)
+                # A packaged dependency, such as a container engine, may serve others without systemd knowing it.
+                if (is_umbrella or systemd.is_local(other)) and not systemd.is_infrastructure(other):
+                    yield each, True, False
         if systemd.accepts_connections(path, unit):
             self.members.templates.append(f"{Path(unit).stem.partition('@')[0]}@")
             return

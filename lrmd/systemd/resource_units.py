@@ -7,6 +7,8 @@ from lrmd.classes.systemd_redirect import unit_of
 from lrmd.exit_code_mapping import SCRIPTS
 
 UNIT_CLASSES = ("systemd", "service", "lsb", "heartbeat")
+LOCAL_UNITS = ("/etc/", "/usr/local/", "/opt/", "/srv/")
+"""The directories of the unit files that no distribution package provides."""
 _MYSQL = ("mariadb", "mysql", "mysqld")
 _PACKAGED = {
     "apache": ("apache2", "httpd"),

@@ -166,7 +166,7 @@ def _occupied_ports(reference: ResourceFacts, node: NodeFacts) -> Iterator[Unmet
 
 def _collide(one: Listener, other: Listener) -> bool:
     """Return whether two sockets cannot both be bound. The address `*` covers IPv4 and IPv6."""
-    if one.port != other.port:
+    if one.port != other.port or one.program == other.program == "systemd":  # The service's own socket unit listens.
         return False
     addresses = {one.address, other.address}
     is_one_family = (":" in one.address) == (":" in other.address)

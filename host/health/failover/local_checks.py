@@ -23,13 +23,12 @@ from host.health.failover.listeners import Listeners
 from host.health.failover.node_facts import NodeFacts, ResourceFacts, Scope
 from host.health.failover.requirements import PROGRAM_S, Requirements
 from host.health.failover.units import (
-    REQUIRING,
     Unit,
     check_required_units,
     check_unit,
     parts_of,
     read_units,
-    related_units,
+    with_related,
     words_of,
 )
 from host.health.service_files import packages, sources
@@ -157,9 +156,8 @@ class _LocalChecks:
     def _units(self) -> dict[str, Unit]:
         """The units of all resources, and the units that these start or require."""
         agents = (each for each in self._starts if each.standard != "stonith")
-        units = read_units(sorted({unit for each in agents for unit in units_of(each.standard, each.type)}))
-        related = {name for each in units.values() for name in related_units(each, "Triggers", "Wants", *REQUIRING)}
-        return units | read_units(sorted(related - units.keys()))
+        names = {unit for each in agents for unit in units_of(each.standard, each.type)}
+        return with_related(read_units(sorted(names)))
 
     def own_addresses(self) -> list[str]:
         usable = map(ip_address, self._permanent_addresses)
@@ -246,7 +244,7 @@ class _LocalChecks:
             units = [self._units[name] for name in units_of(primitive.standard, primitive.type) if name in self._units]
             units = [each for each in units if each["LoadState"] == ["loaded"]]
             if launch.standard == "systemd":
-                for unit in (*units, *(each for one in units for each in self._parts(one).values())):
+                for unit in (*units, *(each for one in units for each in parts_of(one, self._units).values())):
                     sources.add_unit(files, unit)
             else:
                 if not launch.module:
@@ -273,9 +271,6 @@ class _LocalChecks:
             [start.parameters.get("pool", "") for each, start in self._starts.items() if each.type == "ZFS"],
         )
 
-    def _parts(self, unit: Unit) -> dict[str, Unit]:
-        return {name: self._units[name] for name in parts_of(unit) if name in self._units}
-
     @cached_property
     def _started_units(self) -> set[str]:
         return {name for each in self._units.values() for name in each["Id"]}
@@ -291,7 +286,7 @@ class _LocalChecks:
             check_unit(needs, name, self._units.get(name), is_passive=is_passive)
             unit = self._units.get(name, {})
             check_required_units(needs, unit, self._units)
-            for part in (parts := self._parts(unit)).items():
+            for part in (parts := parts_of(unit, self._units)).items():
                 check_unit(needs, *part, is_passive=is_passive)
             traits += (*unit.get("Id", ()), *parts)
             loaded = (path for each in (unit, *parts.values()) for path in words_of(each, "DropInPaths"))

@@ -13,6 +13,7 @@ from string import Template
 from host.health.failover import servers
 from host.health.failover.requirements import PROGRAM_S, Requirements
 from ipc.system.programs import ProgramError, run_program, systemctl
+from lrmd.systemd.resource_units import LOCAL_UNITS, is_needed_by_machine
 from ocf import apache
 from ocf.agent import Call
 from ocf.lib.run_program import SYSTEM_PATH
@@ -30,6 +31,9 @@ _COMMAND = re.compile(r"\{ path=(.*?) ; argv\[\]=(.*?) ; ignore_errors=(yes|no)"
 _ASSIGNMENT = re.compile(r"^(\w+)=[\"']?(.*?)[\"']?\s*$", re.MULTILINE)
 _ENCRYPTED = re.compile(r"^LoadCredentialEncrypted=([\w.-]+):(/\S+)", re.MULTILINE)
 REQUIRING = ("Requires", "Requisite", "BindsTo")
+_STARTING = ("Triggers", "Wants", *REQUIRING)
+_UNKNOWN: Unit = {}
+_KINDS = (".service", ".socket", ".mount", ".timer", ".path", ".target")
 _LOAD_ERRORS = {"not-found": "does not exist", "masked": "is masked"}
 
 
@@ -49,22 +53,37 @@ def read_units(names: Sequence[str]) -> dict[str, Unit]:
 
 
 def related_units(unit: Unit, *properties: str) -> list[str]:
-    """Return the services, sockets and mounts that a unit names in the given properties, such as `Requires`."""
+    """Return the units in the given properties, such as `Requires`, without slices and devices."""
     names = (word for key in properties for line in unit.get(key, ()) for word in line.split())
-    return [each for each in names if each.endswith((".service", ".socket", ".mount")) and not each.startswith("-")]
+    return [each for each in names if each.endswith(_KINDS) and not each.startswith("-")]
 
 
 def words_of(unit: Unit, key: str) -> list[str]:
     return [word for line in unit.get(key, ()) for word in line.split()]
 
 
-def parts_of(unit: Unit) -> list[str]:
-    """Return the units that a unit triggers, and those that start and stop with it."""
-    bound = related_units(unit, "ConsistsOf", "BoundBy")
-    return [
-        *related_units(unit, "Triggers"),
-        *(each for each in related_units(unit, "Wants", "Requires") if each in bound),
-    ]
+def with_related(units: Mapping[str, Unit]) -> dict[str, Unit]:
+    """Add the units that these trigger, start or require, and likewise those of their parts."""
+    found, pending = dict(units), list(units.values())
+    while names := sorted({name for each in pending for name in related_units(each, *_STARTING)} - found.keys()):
+        found |= dict.fromkeys(names, _UNKNOWN) | read_units(names)
+        pending = [found[name] for each in pending for name in parts_of(each, found) if name in names]
+    return {name: each for name, each in found.items() if each is not _UNKNOWN}
+
+
+def parts_of(unit: Unit, units: Mapping[str, Unit]) -> dict[str, Unit]:
+    """Return the units that a unit triggers, those that it starts and stops, and its unpackaged dependencies."""
+    found: dict[str, Unit] = {}
+    for current in (queue := [unit]):
+        own = {*related_units(current, "Triggers", "ConsistsOf", "BoundBy")}
+        for name in related_units(current, *_STARTING):
+            other = units.get(name, _UNKNOWN)
+            is_local = other.get("FragmentPath", [""])[0].startswith(LOCAL_UNITS) and not name.endswith(".mount")
+            is_part = (name in own and other is not _UNKNOWN) or (is_local and not is_needed_by_machine(name))
+            if is_part and name not in (*found, *unit.get("Id", ())):
+                found[name] = other
+                queue.append(other)
+    return found
 
 
 def started_at(unit: Unit) -> float:
@@ -89,7 +108,7 @@ def environment_files(unit: Unit) -> Iterator[tuple[str, bool]]:
 def check_required_units(needs: Requirements, unit: Unit, units: Mapping[str, Unit]) -> None:
     """Check that the units without which a unit cannot start are loaded."""
     for name in related_units(unit, *REQUIRING):
-        if name.endswith(".service") and (state := units.get(name, {}).get("LoadState", [""])[0]) in _LOAD_ERRORS:
+        if not name.endswith(".mount") and (state := units.get(name, {}).get("LoadState", [""])[0]) in _LOAD_ERRORS:
             needs.report("unit", name, f"the required unit {name} {_LOAD_ERRORS[state]}", "if-different")
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from host.health.failover.listeners import Listeners
 from host.health.failover.node_facts import Listener
-from host.health.failover.units import Unit, command_lines, parts_of, read_units
+from host.health.failover.units import Unit, command_lines, parts_of, read_units, with_related
 from host.health.service_files import packages, sources
 from host.health.service_files.data_directories import DataDeclaration
 from host.health.service_files.listing import FileList
@@ -23,8 +23,7 @@ _PORTS_MAX = 8
 
 def describe_units(query: UnitQuery) -> dict[str, UnitReport]:
     """Return a report for each unit that systemd has loaded."""
-    units = read_units([unit_name(each) for each in query.units])
-    parts = read_units(sorted({name for each in units.values() for name in parts_of(each)}))
+    units = with_related(read_units([unit_name(each) for each in query.units]))
     listeners, owners = Listeners(), packages.Owners()
     mounted = [resolve(each) for each in query.mounted for resolve in (os.path.normpath, os.path.realpath)]
     declaration = DataDeclaration(mounted, tuple(query.replicated), tuple(query.disposable))
@@ -33,7 +32,7 @@ def describe_units(query: UnitQuery) -> dict[str, UnitReport]:
         unit = units.get(unit_name(name), {})
         if unit.get("LoadState") != ["loaded"]:
             continue
-        own = [parts[each] for each in parts_of(unit) if parts.get(each, {}).get("LoadState") == ["loaded"]]
+        own = [each for each in parts_of(unit, units).values() if each.get("LoadState") == ["loaded"]]
         names = [each["Id"][0] for each in (unit, *own)]
         files = FileList(mounted, (), (), declaration)
         for pattern in query.files:
@@ -45,15 +44,16 @@ def describe_units(query: UnitQuery) -> dict[str, UnitReport]:
         is_service = names[0].endswith(".service")
         reports[name] = UnitReport(
             is_running=unit.get("ActiveState") == ["active"],
-            parts=names[1:] if is_service and _runs_nothing(unit) else [],
+            parts=names[1:] if is_service and _is_umbrella(unit) else [],
             addresses=list(_answering(listeners.of(*names))) if is_service else [],
             data=files.data(owners),
         )
     return reports
 
 
-def _runs_nothing(unit: Unit) -> bool:
-    return all(program in NO_OP_PROGRAMS for program, _ in command_lines(unit, "ExecStart"))
+def _is_umbrella(unit: Unit) -> bool:
+    commands = (command_lines(unit, key) for key in ("ExecStartPre", "ExecStart", "ExecStartPost"))
+    return all(program in NO_OP_PROGRAMS for each in commands for program, _ in each)
 
 
 def _answering(listeners: Sequence[Listener]) -> Iterator[str]:

@@ -69,7 +69,8 @@ def add_unit(files: FileList, unit: Unit) -> None:
     name, fragment = unit["Id"][0], unit.get("FragmentPath", [""])[0]
     for directory in _UNIT_DIRECTORIES:
         files.add_optional(f"{directory}/{name}.d")
-    files.add_optional(f"{_UNIT_DIRECTORIES[0]}/{name}")
+    for suffix in ("", ".wants", ".requires"):
+        files.add_optional(f"{_UNIT_DIRECTORIES[0]}/{name}{suffix}")
     if fragment and not fragment.startswith("/run/"):
         files.add_unit_file(fragment)
     for path in words_of(unit, "DropInPaths"):

@@ -48,6 +48,7 @@ UNITS = {
     "ExecStart=/bin/sh -c 'trap \"\" TERM; touch /run/frozen/up; exec sleep infinity'\n",
     **dict.fromkeys(("shop.target", "blog.target"), "[Unit]\nWants=cache.service time-sync.target\n"),
     "cache.service": "[Service]\nExecStart=/bin/sleep infinity\n",
+    "orders.service": "[Unit]\nWants=cache.service\n[Service]\nExecStart=/bin/sleep infinity\n",
     "upheld.target": "[Unit]\nUpholds=unclean.service\n",
     "unclean.service": "[Service]\nExecStart=/bin/sh -c 'trap \"exit 143\" TERM; sleep infinity & wait'\n",
 }
@@ -212,11 +213,11 @@ def test_a_frozen_server_is_killed_long_before_its_stop_timeout(machine: Machine
 
 
 def test_a_shared_unit_stops_with_its_last_user(machine: Machine) -> None:
-    for name in ("shop", "blog"):
-        sh(machine, f"crm -w configure primitive {name} systemd:{name}.target")
-    sh(machine, "crm -w resource stop shop")
+    for unit in ("shop.target", "blog.target", "orders.service"):
+        sh(machine, f"crm -w configure primitive {Path(unit).stem} systemd:{unit}")
+    sh(machine, "crm -w resource stop shop blog")
     assert is_active(machine, "cache")
-    sh(machine, "crm -w resource stop blog")
+    sh(machine, "crm -w resource stop orders")
     assert (is_active(machine, "cache"), "Failed" in status(machine)) == (False, False)
 
 

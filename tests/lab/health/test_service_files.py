@@ -29,6 +29,8 @@ printf '[Service]\nUser=shop\nEnvironmentFile=/etc/shop/env\nExecStart=/usr/bin/
 printf '[Timer]\nOnCalendar=02:00\n' >nightly.timer
 printf '[Service]\nType=oneshot\nExecStart=/usr/local/bin/nightly\n' >nightly.service
 cp /bin/true /usr/local/bin/nightly
+printf '[Unit]\nWants=worker@1.service\n' >>shop.service
+printf '[Service]\nExecStart=/bin/sleep 9999\n' >worker@.service
 systemctl daemon-reload
 """
 GROUP = """
@@ -104,7 +106,8 @@ def test_files_are_compared_copied_and_checked_before_a_failover(engine):
         site.do("crm resource meta app delete exclude-files; crm resource copy-files app")
         site.do("test ! -e /etc/shop/extra", "node2")
         assert "WARNING" not in site.do("crm resource move app node2 2>&1")
-        assert site.do("cat /etc/shop/env; systemctl is-active shop", "node2") == "TOKEN=confidential\nactive\n"
+        assert site.do("cat /etc/shop/env; systemctl is-active worker@1", "node2") == "TOKEN=confidential\nactive\n"
+        assert site.ask("systemctl is-active worker@1", "node1") == "inactive\n"
 
         site.do("crm resource move app node1; crm resource meta shop set files '/srv/*.txt'; touch /srv/a.txt")
         assert "/srv/a.txt is missing" in health(site)[1]

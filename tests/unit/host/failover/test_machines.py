@@ -136,3 +136,10 @@ def test_an_unready_active_node_is_not_the_reference():
     assert "site runs on n1, which was not ready for it: compared with n2, /etc/web/users differs" in lines
     alone = assess(SITE, {"n1": facts(web=USES)}, setups=Setups(references={"web": ""}))[1]
     assert "no ready node is online" in alone
+
+
+@pytest.mark.parametrize(("program", "state"), [("systemd", "ready"), ("python3", "blocked")])
+def test_a_service_s_own_socket_unit_does_not_occupy_its_port(program, state):
+    active = facts(web=ResourceFacts(listeners=[Listener("*", 80, "systemd")]))
+    passive = replace(facts(), listeners=[Listener("*", 80, program)])
+    assert assess(SITE, {"n1": active, "n2": passive})[0].state == state
