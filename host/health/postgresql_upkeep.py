@@ -113,7 +113,8 @@ def _about_settings(primary: Replica, standby: Replica) -> Iterator[Finding]:
     if primary.details is None or standby.details is None:
         return
     here, there = primary.details.settings, standby.details.settings
-    names = sorted(name for name in {*here, *there} - _NODE_SETTINGS if here.get(name) != there.get(name))
+    ignored = {*_NODE_SETTINGS, *primary.details.pending}  # The agent reports the primary's pending restart.
+    names = sorted(name for name in {*here, *there} - ignored if here.get(name) != there.get(name))
     if not names:
         return
 

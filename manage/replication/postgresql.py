@@ -80,6 +80,7 @@ select json_build_object(
             'is_synced', to_jsonb(slot) @> '{{"synced": true}}')
         from pg_replication_slots as slot where not temporary and left(slot_name, {len(SLOT_PREFIX)}) <> '{SLOT_PREFIX}'
         order by slot_name limit 100),
+    'pending', array(select name from pg_settings where pending_restart),
     'settings', (select json_object_agg(name, value) from (
         select name,
                 case when vartype = 'string' then '#' || hashtext(reset_val) else current_setting(name) end as value
@@ -133,6 +134,8 @@ class PostgresDetails(Struct, frozen=True):
     slots: tuple[OtherSlot, ...] = ()
     settings: dict[str, str] = {}
     """The settings that differ from PostgreSQL's defaults. A value that begins with `#` is a hash."""
+    pending: tuple[str, ...] = ()
+    """The settings whose new values wait for a restart."""
 
 
 class PostgresState(Struct, frozen=True):

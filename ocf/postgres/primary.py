@@ -215,7 +215,8 @@ def _publish(instance: Instance, status: PrimaryStatus) -> None:
     if not status.configuration.can_reload:
         instance.warnings.append("until the configuration is corrected, commits block if a synchronous standby fails")
     if status.configuration.pending_restart:
-        instance.notes.append(f"restart pending for {', '.join(status.configuration.pending_restart)}")
+        names = ", ".join(status.configuration.pending_restart)
+        instance.notes.append(f"restart pending for {names}. Switch over with 'crm resource move'")
     report = Report(State.PRIMARY, instance.memory.token, addresses=instance.memory.addresses)
     instance.publish(replace(report, is_misconfigured=bool(errors)), PRIMARY_SCORE)
 

@@ -35,7 +35,8 @@ def crm(database, line):
 
 
 def test_the_standby_s_server_stops(database):
-    stop = "pid=$(crm_resource -r db -g pgdata)/postmaster.pid; kill -INT $(head -1 $pid); while [ -e $pid ]; do sleep 0.1; done"
+    stop = "pid=$(crm_resource -r db -g pgdata)/postmaster.pid; kill -INT $(head -1 $pid)"
+    stop += "; while [ -e $pid ]; do sleep 0.1; done"
     for begin, end in WAYS.items():
         crm(database, f"--wait {begin}")
         database.lab["node2"].run(["sh", "-ec", stop])
