@@ -73,7 +73,7 @@ def collect(
         else:
             found[item], bytes_max = files, bytes_max - size
     files = {path: file for each in found.values() for path, file in each.items()}
-    written = [each.name for each in items if each.kind == "data" and _is_local(examiner, each)]
+    written = [each.name for each in items if each.kind == "data" and not each.is_guess and _is_local(examiner, each)]
     parents = {str(parent) for path in (*files, *written) for parent in PurePosixPath(path).parents[:-1]}
     real = {path: os.path.realpath(path) for path in sorted({*parents, *written} - files.keys())}
     directories = pack(here, real.values())

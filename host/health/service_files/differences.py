@@ -107,6 +107,8 @@ def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> 
         if item.kind == "data" and path != item.name:
             if state is not None and (text := _data_entry_problem(path, wanted, state)):
                 entries.append(Difference(item, path, "permissions", text))
+        elif item.kind == "data" and item.is_guess and (state is None or state.value == DIRECTORY):
+            continue
         elif state is None:
             yield Difference(item, path, "missing", f"{path} is missing", wanted.value != "network filesystem")
         elif difference := _compare_file(item, path, active, wanted, state):

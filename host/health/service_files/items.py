@@ -48,7 +48,10 @@ class Item(Struct, frozen=True, omit_defaults=True):
     user: str = ""
     """The unprivileged user who writes to a data directory. A node of release 1.2 reports its entries only if set."""
     is_guess: bool = False
-    """Whether only a script mentions this directory. A backup script mentions other software's, so it is not copied."""
+    """Whether only a script mentions this directory. A backup script mentions other software's, so it is not copied.
+
+    For `data`, whether systemd creates the directory at each start, so that only its existing entries matter.
+    """
 
 
 class State(Struct, frozen=True, array_like=True):

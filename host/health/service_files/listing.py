@@ -200,6 +200,8 @@ class FileList:
             kept = resolved if directory in ("/var/lib", "/var/spool") else directory
         if directory != "/" and (not is_reachable or os.path.isdir(directory)):
             self.add(Item("data", directory, user=self.user))
+            if self.user and is_excluded(directory, self._ignored) and not is_excluded(directory, self._excluded):
+                self._items[Item("data", directory, user=self.user, is_guess=True)] = None
         is_persistent = is_below(kept, STATE) or not is_below(kept, DATA)
         exists = not is_reachable or os.path.isdir(resolved) or os.path.isfile(resolved)
         if is_data and is_persistent and exists and kept not in _OF_THE_SYSTEM:

@@ -79,7 +79,8 @@ def _units() -> Iterator[tuple[str, str]]:
     if not drop_in.UNITS.is_dir():
         return
     enabled = {path.name for path in Path("/etc/systemd/system").glob("*.target.wants/*")}
-    enabled -= {*start_guard_files.guarded_units(), *drop_in.units()}
+    managed = {*start_guard_files.guarded_units(), *drop_in.units()}
+    enabled -= managed
     listing = (
         "systemctl",
         "list-units",
@@ -92,7 +93,7 @@ def _units() -> Iterator[tuple[str, str]]:
         if not _OF_THE_CLUSTER.match(name):  # A unit that has exited, such as an umbrella unit, provides nothing.
             yield f"unit {name}", UP if name in enabled and state != "exited" else "active"
     for path in (*Path("/etc/systemd/system").iterdir(), *drop_in.UNITS.iterdir()):
-        if path.is_symlink() and os.readlink(path) == os.devnull:
+        if path.is_symlink() and os.readlink(path) == os.devnull and path.name not in managed:
             yield f"unit {path.name}", "masked"
 
 

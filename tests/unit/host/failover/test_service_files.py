@@ -337,3 +337,12 @@ def test_a_package_does_not_claim_the_directory_of_another_server(tmp_path, monk
     files.add_unit_file("/usr/lib/php.service")
     files.add_package_directories(packages.Owners())
     assert added == ["/etc/php"]
+
+
+def test_only_the_entries_of_a_directory_that_systemd_creates_are_compared():
+    item = Item("data", "/var/log/shop", user="shop", is_guess=True)
+    active = {item: Examined({b"/var/log/shop": State("directory", "shop"), b"/var/log/shop/out": State("", "shop")})}
+    passive = {item: Examined(active[item].states | {b"/var/log/shop/out": State("", "root")})}
+    assert compare([item], "n1", _with_parents(active), _with_parents(), shares_files=False) == []
+    (found,) = compare([item], "n1", _with_parents(active), _with_parents(passive), shares_files=False)
+    assert found.text == "/var/log/shop/out belongs to root, not to shop"
