@@ -79,6 +79,8 @@ class DrbdPlan(Struct, frozen=True):
     addresses: dict[str, str]
     is_drbd_9: bool
     data_bytes: int
+    units: tuple[str, ...] = ()
+    """The systemd units of a service that the cluster does not manage yet."""
 
     @property
     def summary(self) -> str:
@@ -102,7 +104,12 @@ def plan_setup(backend: Backend, copy: WorkingCopy, request: DrbdRequest) -> Drb
         raise ProcedureError(
             "to set up a disk, run the wizard as root on the member that has the data, without a shadow CIB or a file"
         )
-    _refuse(list(_cluster_problems(backend, WorkingCopy(copy.base), request)))
+    current = WorkingCopy(copy.base)
+    is_new = current.find(request.service) is None
+    members = copy.root.xpath("resources/group[@id=$id]/primitive[@class='systemd']", id=request.service)
+    units = tuple(each.get("type", "") for each in members if is_new)
+    problems = list(_cluster_problems(current, request))
+    _refuse(problems if units else [*problems, *_service_problems(backend, current, request)])
     arguments = (request.resource_file, request.disk, request.size, request.name, request.mount_point)
     command = script("drbd-facts", _FACTS, *arguments, *request.directories)
     facts = {node: _facts(text) for node, text in run_everywhere(request.nodes, command, "cannot check a node").items()}
@@ -117,7 +124,7 @@ def plan_setup(backend: Backend, copy: WorkingCopy, request: DrbdRequest) -> Drb
         record = SetupRecord(request.backing_device, request.peer, *_free_minor_and_port(facts), str(uuid.uuid4()))
     elif (record.disk, record.peer) != (request.backing_device, request.peer):
         record = replace(record, disk=request.backing_device, peer=request.peer, filesystem=str(uuid.uuid4()), mounts=0)
-    return DrbdPlan(request, record, _addresses(request), _is_drbd_9(facts[request.node]), data_bytes)
+    return DrbdPlan(request, record, _addresses(request), _is_drbd_9(facts[request.node]), data_bytes, units)
 
 
 def _refuse(problems: list[str]) -> None:
@@ -138,7 +145,7 @@ def _is_drbd_9(facts: Facts) -> bool:
     return not facts.get("version", ["8."])[0].startswith("8.")
 
 
-def _cluster_problems(backend: Backend, copy: WorkingCopy, request: DrbdRequest) -> Iterator[str]:
+def _cluster_problems(copy: WorkingCopy, request: DrbdRequest) -> Iterator[str]:
     options, members = cluster_options(copy.document), copy.member_names()
     fencing = devices_of(copy.document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
     if not options.stonith_enabled or unreached_nodes(fencing, members, request.nodes):
@@ -151,8 +158,9 @@ def _cluster_problems(backend: Backend, copy: WorkingCopy, request: DrbdRequest)
     for pair in copy.root.iterfind(".//primitive/instance_attributes/nvpair[@name='drbd_resource']"):
         if pair.get("value") == request.name:
             yield f"the cluster already manages the DRBD resource {request.name}. Choose another drbd_resource"
-    if request.units:
-        return
+
+
+def _service_problems(backend: Backend, copy: WorkingCopy, request: DrbdRequest) -> Iterator[str]:
     if not copy.root.xpath("resources/*[self::primitive or self::group][@id=$id]", id=request.service):
         yield f"service={request.service}: expected a group, or a primitive that is in no group or clone"
     elif others := set(active_nodes(copy.cib, request.service)) - {request.node}:

@@ -11,7 +11,7 @@ from itertools import permutations
 from msgspec import Struct
 
 from manage.wizards.arguments import FilledWizard, WizardError
-from manage.wizards.parameter_types import pairs, unit_names
+from manage.wizards.parameter_types import pairs
 from ocf.lib.mounts import is_within
 from ocf.lib.system_mounts import SYSTEM_DIRECTORIES
 
@@ -30,8 +30,6 @@ class DrbdRequest(Struct, frozen=True, kw_only=True):
     peer: str
     addresses: dict[str, str]
     service: str
-    units: tuple[str, ...]
-    """The systemd units of a service that the cluster does not manage yet."""
 
     @property
     def nodes(self) -> list[str]:
@@ -68,7 +66,6 @@ def request_of(filled: FilledWizard) -> DrbdRequest | None:
         peer=values["peer"],
         addresses=dict(pairs(values.get("addresses", ""))),
         service=values["service"],
-        units=tuple(unit_names(filled.texts["unit"])) if prefix else (),
     )
 
 

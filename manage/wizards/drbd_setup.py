@@ -174,7 +174,7 @@ class _Setup:
         try:
             if self._stopped_units:
                 systemctl(self._here, "start", "--", *self._stopped_units, timeout_s=COPY_S)
-            elif not self._request.units:
+            elif not self._plan.units:
                 edit(self._context.backend, lambda copy: end_temporary_stops(copy, [self._request.service]))
             self._stop_device()
         except Failure as error:
@@ -248,12 +248,12 @@ class _Setup:
 
     def _stop_service(self) -> None:
         request, backend = self._request, self._context.backend
-        if request.units:
-            states = systemctl(self._here, "is-active", "--", *request.units, check=False)[0].out.split()
+        if units := self._plan.units:
+            states = systemctl(self._here, "is-active", "--", *units, check=False)[0].out.split()
             is_stopped = (each in ("inactive", "failed") for each in states)
-            self._stopped_units = [unit for unit, stopped in zip(request.units, is_stopped, strict=True) if not stopped]
-            self._context.info(f"stopping {', '.join(request.units)}")
-            for unit in reversed(request.units):
+            self._stopped_units = [unit for unit, stopped in zip(units, is_stopped, strict=True) if not stopped]
+            self._context.info(f"stopping {', '.join(units)}")
+            for unit in reversed(units):
                 systemctl(self._here, "stop", "--", unit, timeout_s=COPY_S)
             return
 

@@ -13,6 +13,7 @@ DISK = "/dev/disk/by-id/virtio-"
 POWER = "crm configure primitive power stonith:fence_emulated pcmk_host_list='node1 node2' pcmk_reboot_timeout=600"
 INSTALL = """
 systemctl mask lvm2-monitor blk-availability
+sed -i -E '/^ssl_(cert|key) /d' /etc/dovecot/conf.d/10-ssl.conf  # The host has no certificate.
 useradd --system --uid 5000 --user-group vmail
 """
 MAIL_SERVER = """
