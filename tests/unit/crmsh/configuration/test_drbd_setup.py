@@ -10,6 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from console.drafts.wizards import place_wizard, wizard_parts
+from crmsh.levels.configuration import wizards
+from ipc import exit_codes
 from ipc.tool_error import Failure
 from lab.simulator.scenario import Scenario
 from manage.actions.edit_configuration import read_copy
@@ -200,6 +202,16 @@ def test_after_a_failure_only_the_units_that_ran_are_started(pair):
     assert "rsync could not copy" in pair.fails(f"{NEW} force")  # The units do not exist.
     changes = [call.line for call in pair.calls if call.line.startswith(("systemctl stop", "systemctl start"))]
     assert changes == ["systemctl stop -- b", "systemctl stop -- a", "systemctl start -- a"]
+
+
+@pytest.mark.parametrize(("code", "starts"), [(exit_codes.ERROR, ["n1"]), (exit_codes.TIMEOUT, [])])
+def test_the_units_start_on_the_originals_only_if_the_commit_has_certainly_failed(pair, monkeypatch, code, starts):
+    def fail(*_, **__):
+        raise Failure(code, "no commit")
+
+    monkeypatch.setattr(wizards, "commit_generated", fail)
+    assert "no commit" in pair.fails(f"{NEW} force")
+    assert pair.ran("^systemctl start") == starts
 
 
 @pytest.mark.parametrize(
