@@ -154,7 +154,8 @@ def _parameter(item: dict[str, Any]) -> WizardParameter:
 
 def _include(item: dict[str, Any]) -> Include:
     defaults = tuple(item.get("defaults", {}).items())
-    return Include(**(item | {"defaults": defaults, "fixed": tuple(item.get("fixed", ()))}))
+    fields: dict[str, Any] = {"defaults": defaults, "fixed": tuple(item.get("fixed", ()))}
+    return Include(**(item | fields))
 
 
 def all_parameters(wizard: Wizard, *, with_fixed: bool = False) -> list[NamedParameter]:
