@@ -218,8 +218,8 @@ def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
     for node, plan in plans.items():
         for each in summarised(plan.changes):
             session.out(f"{node}: {_ACTIONS[each.change]} {printable(each.name)}{_newer(node, each)}")
-    for each in _skipped(files) if any(plan.changes for plan in plans.values()) else ():
-        session.info(f"{each} is not copied: see 'crm resource files {shlex.quote(name)}'")
+    for path in _skipped(files) if any(plan.changes for plan in plans.values()) else ():
+        session.info(f"{path} is not copied: see 'crm resource files {shlex.quote(name)}'")
     session.out_stream.flush()
     result = CopiedFiles(
         files.source,
@@ -255,10 +255,10 @@ def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
 
 def _objection_to_active_node(files: ResourceFiles) -> str:
     """Return why the active node's files may be outdated although the service runs there, or ""."""
-    copied = [(node, each) for node, found in files.differences.items() for each in found if each.can_copy]
-    if files.unready and copied:
+    every = [(node, each) for node, found in files.differences.items() for each in found]
+    if files.unready and any(each.can_copy for _, each in every):
         return f"{files.unready} was not ready for the service when it took over"
-    if inherited := next(((node, each) for node, each in copied if each.is_inherited), None):
+    if inherited := next(((node, each) for node, each in every if each.is_inherited), None):
         return f"{inherited[0]} has a newer {printable(inherited[1].name)} from before the failover"
     return ""
 

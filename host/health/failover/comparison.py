@@ -115,7 +115,7 @@ class NodeComparison:
             found = self._between(resource, source, active, shares_files=shares_files)
             texts = [f"compared with {source}, {each.text}" for each in found if each.change != "not-checked"]
         elif (own := self._of(resource, active)) is not None and own.items:
-            texts = ["it differed from the previous active node, and no ready node is online for a new comparison"]
+            texts = ["it differed from the previous active node, and no other node is now both online and ready"]
         for text in abbreviated(texts, _DIFFERENCES_MAX, "more differences"):
             yield FailoverReason("warns", UNREADY_ACTIVE, printable(text), resource, remedy, (active,))
 

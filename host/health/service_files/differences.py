@@ -28,7 +28,7 @@ class Difference(NamedTuple):
     newer_at: int = 0
     """The file's modification time, if that is later than the last change of the same path on the active node."""
     is_harmless: bool = False
-    """Whether the files differ only in comments, or were generated separately from equal sources."""
+    """Whether the files differ only in comments, were generated from equal sources, or are extra outside /etc."""
     fingerprint: str = ""
     """Identifies the difference with both of its values, so that an acceptance ends when either value changes."""
     aspect: Aspect | None = None
@@ -86,7 +86,7 @@ def compare(
             changes = list(_compare_values(item, active, there.states.get(key), here.states.get(key), shares_files))
         for each in changes:
             states = ((one or Examined()).states.get(os.fsencode(each.name)) for one in (there, here))
-            values = (one and f"{one.value} {one.access}" for one in states)
+            values = (f"{one.value} {one.access}" if one else None for one in states)
             found.setdefault(
                 (item.kind in _PATHS, each.name), each._replace(fingerprint=fingerprint(each.name, *values))
             )
@@ -116,11 +116,12 @@ def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> 
     for first in entries[:1]:
         more = f", and {len(entries) - 1} more of {item.name} differ likewise" if entries[1:] else ""
         yield first._replace(text=first.text + more)
-    # Elsewhere, an extra file may be data from the time when the node was active.
-    if item.kind == "content" and item.name.startswith("/etc/"):
-        for key in sorted(here.states.keys() - there.states.keys()):
-            path, modified = os.fsdecode(key), here.states[key].modified
-            yield Difference(item, path, "extra", f"{path} exists, but not on {active}", True, modified)
+    # Outside /etc, an extra file may be data from the time when the node was active, so it is never removed.
+    is_loaded = item.name.startswith("/etc/")
+    for key in sorted(here.states.keys() - there.states.keys()) if item.kind == "content" else ():
+        path, modified = os.fsdecode(key), here.states[key].modified
+        text = f"{path} exists, but not on {active}"
+        yield Difference(item, path, "extra", text, is_loaded, modified, is_harmless=not is_loaded)
 
 
 def _data_entry_problem(path: str, wanted: State, state: State) -> str:

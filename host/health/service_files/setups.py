@@ -38,7 +38,8 @@ class Setups(Struct, frozen=True):
         (active, uses), (node, facts) = source, target
         states = self.files.get(active, {}), self.files.get(node, {})
         found = compare(uses.items, active, *states, shares_files=shares_files)
-        found = [self._with_history(each, resource, active, node) for each in found]
+        judged = (self._with_history(each, resource, active, node) for each in found)
+        found = [each for each in judged if not (each.is_harmless and each.change == "extra")]
         more = list(_extra_drop_ins(uses, facts, active))
         if active in self.machines and node in self.machines and is_real_service(uses):
             more += compare_machines(resource, uses, active, self.machines[active], self.machines[node])
@@ -58,7 +59,9 @@ class Setups(Struct, frozen=True):
             parent = states.get(os.fsencode(os.path.dirname(difference.name)))
             if parent is not None and parent.modified > took_over_at:
                 return difference  # The file was probably deleted on purpose since.
-        return difference._replace(is_inherited=True)
+            if difference.is_harmless and difference.newer_at < self.starts[resource, node]:
+                return difference  # A copy leaves old files outside /etc in place.
+        return difference._replace(is_inherited=True, is_harmless=False)
 
 
 def is_real_service(uses: ResourceFacts) -> bool:

@@ -135,7 +135,7 @@ def test_an_unready_active_node_is_not_the_reference():
     assert result.state == "ready"
     assert "site runs on n1, which was not ready for it: compared with n2, /etc/web/users differs" in lines
     alone = assess(SITE, {"n1": facts(web=USES)}, setups=Setups(references={"web": ""}))[1]
-    assert "no ready node is online" in alone
+    assert "no other node is now both online and ready" in alone
 
 
 @pytest.mark.parametrize(("program", "state"), [("systemd", "ready"), ("python3", "blocked")])
@@ -143,3 +143,12 @@ def test_a_service_s_own_socket_unit_does_not_occupy_its_port(program, state):
     active = facts(web=ResourceFacts(listeners=[Listener("*", 80, "systemd")]))
     passive = replace(facts(), listeners=[Listener("*", 80, program)])
     assert assess(SITE, {"n1": active, "n2": passive})[0].state == state
+
+
+@pytest.mark.parametrize(("modified", "is_reported"), [(200, True), (5, False)])
+def test_a_new_application_file_that_stayed_on_the_previous_node_is_reported(modified, is_reported):
+    tree = Item("content", "/opt/web")
+    files = {"n1": {tree: Examined()}, "n2": {tree: Examined({b"/opt/web/plugin": State("a", modified=modified)})}}
+    setups = Setups(files, starts={("web", "n1"): 300, ("web", "n2"): 10})
+    result, lines = assess(SITE, {"n1": facts(web=ResourceFacts(items=[tree]))}, setups=setups)
+    assert (result.state, "n2 has a newer /opt/web/plugin" in lines) == ("ready", is_reported)

@@ -97,7 +97,7 @@ def test_only_node_specific_files_are_skipped_and_skipped_directories_are_named(
             (app / name).write_text("two")
 
     item = Item("content", str(app), (f"{app}/loc*",))
-    assert set(changes(item, edit)) == set(compared)
+    assert {name for name, each in changes(item, edit).items() if not each.is_harmless} == set(compared)
     assert [os.path.basename(each) for each in states(item)[item].skipped] == [b".git", b"local"]
 
 
