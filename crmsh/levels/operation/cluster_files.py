@@ -8,10 +8,12 @@ from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.operation.cluster_services import NodeResults, selected_nodes
+from host.health.service_files import live_data
 from host.restarting.cluster_services import COMMAND_TIMEOUT_S
 from manage.actions import compare_on_nodes, copy_to_nodes
 from manage.actions.compare_on_nodes import FileComparison, permissions_of
 from manage.actions.run_on_nodes import is_local_node
+from manage.cib_backend import BackendError
 
 
 class FileComparisons(Struct, frozen=True):
@@ -26,6 +28,8 @@ def copy_file(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("copy: the path is empty: expected a file or directory")
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in selected_nodes(session, arguments[1:] or ["--all"]) if not is_local_node(node)]
+    if not session.force:
+        _refuse_live_data(session, name, nodes)
     refused = []
     results = copy_to_nodes.copy_path(nodes, Path(name), COMMAND_TIMEOUT_S)
     session.report(NodeResults(results))
@@ -39,6 +43,15 @@ def copy_file(session: ShellSession, arguments: list[str]) -> None:
                 session.warning(f"{ran.node}: {ran.err}")
     if refused:
         raise CommandError(f"{name} was not copied to {', '.join(refused)}")
+
+
+def _refuse_live_data(session: ShellSession, path: str, nodes: list[str]) -> None:
+    try:
+        document = session.backend.parsed()
+    except BackendError:  # The cluster's own files must also be copied while it is stopped.
+        return
+    if found := tuple(f"  {each}" for each in dict.fromkeys(live_data.overwritten_data(document, path, nodes))):
+        raise CommandError(f"{path} was not copied, because that would overwrite data in use (-F copies anyway)", found)
 
 
 def compare_file(session: ShellSession, arguments: list[str]) -> None:

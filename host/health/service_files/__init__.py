@@ -15,5 +15,6 @@
 | `differences`, `machine_differences` | the caller | compare the items and the machines of two nodes |
 | `setups` | the caller | combines both comparisons with the history and the accepted differences |
 | `comparison` | the caller | lists and compares the files of one resource |
+| `live_data` | the caller | finds the data in use that `crm cluster copy` would overwrite |
 | `copying` | the caller | copies the files that differ |
 """

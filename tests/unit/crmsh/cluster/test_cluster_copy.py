@@ -15,6 +15,7 @@ from manage.actions.copy_to_nodes import BYTES_MAX, copy_path
 from manage.actions.run_on_nodes import put_file
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.shell import run
+from tests.unit.fake_nodes import FakeNodes
 
 
 def test_empty_path_does_not_copy_the_current_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -197,3 +198,12 @@ def test_files_are_replaced_atomically_and_only_through_trusted_links(service_fi
     os.lchown(target, 2, 2)
     assert "was not followed" in copy_path(["beta"], source.parent, 60)[0].err
     assert (tmp_path / "of-root").read_text() == "kept"
+
+
+def test_the_data_of_a_running_service_is_not_overwritten(tmp_path, monkeypatch):
+    (data := tmp_path / "srv/orders").mkdir(parents=True)
+    lines = ("primitive app Dummy", f"group site app meta replicated-data={data}", "location home site 100: n2")
+    nodes = FakeNodes(monkeypatch, tmp_path, *lines)
+    for path in (data, data.parent):
+        ran = nodes.crm(f"cluster copy {path}")
+        assert (ran.failed, f"site runs on n2, and has its data in {data}" in ran.err) == (True, True)
