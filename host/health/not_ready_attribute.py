@@ -41,15 +41,13 @@ def updated_entries(
     entries = set(old)
     for result in results:
         reasons = [each for each in result.reasons if node in each.nodes]
-        if node in result.active:
-            is_cleared = all(each.kind != UNREADY_ACTIVE for each in reasons)
-        elif any(each.effect == "blocks" and each.kind in _OBSTACLES for each in reasons):
+        is_assessed = node in (*result.ready, *result.not_checked, *result.blocked)
+        # An active node's entry keeps another node as the reference, even after its outdated files are edited.
+        if any(
+            each.kind == UNREADY_ACTIVE or (each.effect == "blocks" and each.kind in _OBSTACLES) for each in reasons
+        ):
             entries.update(resources[result.service])
-            continue
-        else:
-            is_assessed = node in (*result.ready, *result.not_checked, *result.blocked)
-            is_cleared = is_assessed and all(each.kind != "inspection" for each in reasons)
-        if is_cleared:
+        elif node in result.active or (is_assessed and all(each.kind != "inspection" for each in reasons)):
             entries.difference_update(resources[result.service])
     return entries
 

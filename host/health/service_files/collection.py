@@ -50,24 +50,25 @@ def examine_nodes(document: Document, facts: dict[str, NodeFacts], now: int, *, 
     cluster = cluster_of(document, now)
     serving = {node.name: [each for each in node.running if not each.found.failed] for node in cluster.nodes}
     unready = [each for node in cluster.nodes for each in serving[node.name] if is_unready(cluster, node, each)]
-    references = {}
-    if unready:
+    references, starts = {}, past_starts(cluster) if unready else None
+    if starts is not None:
         apply_constraints(cluster)
-        online = [each for each in cluster.nodes if each.name in facts]
-        references = {each.base_id: _reference(cluster, each, online) for each in unready}
+        references = {each.base_id: reference_node(cluster, each, facts, starts) for each in unready}
     for node in () if keeps_source else set(references.values()) - {""}:
         names = [name for name, each in references.items() if each == node and name in facts[node].resources]
         listed = inspect_for_failover(document, [node], Scope(names, node))[0] if names else {}
         facts[node].resources |= listed.get(node, NodeFacts()).resources
     proven = {name: [each.base_id for each in running if each not in unready] for name, running in serving.items()}
     files, are_equal = _examine_files(document, facts)
-    timings = () if are_equal else (one for each in map(recorded_starts, _witnesses(cluster.nodes)) for one in each)
-    starts = {(name, node): each.at for (name, node, task), each in newest(timings).items() if task == "start"}
-    return Setups(files, _examine_machines(document, facts, proven), references, starts)
+    starts = past_starts(cluster) if starts is None and not are_equal else starts
+    return Setups(files, _examine_machines(document, facts, proven), references, starts or {})
 
 
-def _witnesses(nodes: Sequence[Node]) -> list[str]:
-    return [each.name for each in nodes if each.online and not each.is_remote_kind][:_WITNESSES]
+def past_starts(cluster: Cluster) -> dict[tuple[str, str], int]:
+    """Return the time of each primitive's last start on each node."""
+    members = [each.name for each in cluster.nodes if each.online and not each.is_remote_kind][:_WITNESSES]
+    timings = newest(one for each in members for one in recorded_starts(each))
+    return {(name, node): each.at for (name, node, task), each in timings.items() if task == "start"}
 
 
 def is_unready(cluster: Cluster, node: Node, primitive: Resource) -> bool:
@@ -75,10 +76,14 @@ def is_unready(cluster: Cluster, node: Node, primitive: Resource) -> bool:
     return primitive.top().kind < CLONE and primitive.outermost().id in not_ready_for(cluster, node)
 
 
-def _reference(cluster: Cluster, primitive: Resource, nodes: Sequence[Node]) -> str:
+def reference_node(
+    cluster: Cluster, primitive: Resource, online: Collection[str], starts: Mapping[tuple[str, str], int]
+) -> str:
+    """Return the ready node that ran a primitive most recently, or "". The constraints must have been applied."""
     members = list(primitives_of(primitive.top()))
-    ready = (each for each in nodes if not is_unready(cluster, each, primitive))
-    return next((each.name for each in ready if may_run(members, each.index)), "")
+    ready = (each for each in cluster.nodes if each.name in online and not is_unready(cluster, each, primitive))
+    names = (each.name for each in ready if may_run(members, each.index))
+    return max(names, key=lambda name: starts.get((primitive.base_id, name), 0), default="")
 
 
 def may_run(primitives: Sequence[Resource], node: int) -> bool:

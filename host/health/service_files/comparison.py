@@ -10,7 +10,14 @@ from crmd.client import names_server
 from host.health.failover.dependencies import need_of, primitives_of, with_colocated
 from host.health.failover.node_facts import NodeFacts, ResourceFacts, Scope
 from host.health.node_inspection import inspect_for_failover, inspectable_nodes
-from host.health.service_files.collection import accept_machine, examine_nodes, is_unready, may_run
+from host.health.service_files.collection import (
+    accept_machine,
+    examine_nodes,
+    is_unready,
+    may_run,
+    past_starts,
+    reference_node,
+)
 from host.health.service_files.differences import Difference
 from host.health.service_files.items import Examined, Item
 from ipc import exit_codes
@@ -74,8 +81,9 @@ def inspect_files(
     allowed = [each for each in cluster.nodes if not each.is_guest and may_run(primitives, each.index)]
     flagged = [each.name for each in cluster.nodes if any(is_unready(cluster, each, one) for one in primitives)]
     unready = next((each for each in active if each in flagged), "")
-    ready = (each.name for each in allowed if unready and each.name in reachable and each.name not in flagged)
-    source = source or next(ready, "") or next(filter(is_local_node, active), "") or next(iter(active), "")
+    if unready and not source:
+        source = reference_node(cluster, primitives[0], reachable, past_starts(cluster))
+    source = source or next(filter(is_local_node, active), "") or next(iter(active), "")
     source = source or own_name(backend)
     if nodes is None:
         nodes = [each.name for each in allowed]

@@ -26,7 +26,7 @@ def outcome(node, results):
         ("passive", "warns", "next-start", REMOVED),
         ("passive", "not-checked", "shared-storage", REMOVED),
         ("passive", "not-checked", "inspection", KEPT),
-        ("active", "warns", UNREADY_ACTIVE, KEPT),
+        ("active", "warns", UNREADY_ACTIVE, ADDED),
         ("active", "warns", DIFFERENCE, REMOVED),
     ],
 )
