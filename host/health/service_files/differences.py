@@ -112,7 +112,7 @@ def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> 
         elif state is None:
             yield Difference(item, path, "missing", f"{path} is missing", wanted.value != "network filesystem")
         elif difference := _compare_file(item, path, active, wanted, state):
-            yield _judged(difference, key, there, here)
+            yield _judged(difference, wanted, state)
     for first in entries[:1]:
         more = f", and {len(entries) - 1} more of {item.name} differ likewise" if entries[1:] else ""
         yield first._replace(text=first.text + more)
@@ -132,23 +132,16 @@ def _data_entry_problem(path: str, wanted: State, state: State) -> str:
     return f"{path} has the mode {state.value}, not {wanted.value}" if lacks_bits else ""
 
 
-def _judged(difference: Difference, key: bytes, there: Examined, here: Examined) -> Difference:
+def _judged(difference: Difference, wanted: State, state: State) -> Difference:
     """Mark a difference in content that cannot affect the service."""
-    wanted, state = there.states[key], here.states[key]
     if difference.change != "differs" or state.access != wanted.access:
         return difference
     if not state.effective or state.effective != wanted.effective:
         return difference
     if not state.effective.startswith(BINARY):
         return difference._replace(text=f"{difference.name} differs only in comments", newer_at=0, is_harmless=True)
-    # A table such as Postfix's virtual.db is compiled from the file of the same name, with a random seed.
-    origin = here.states.get(name := os.path.splitext(key)[0])
-    if origin is None or name not in there.states or origin.effective.startswith(BINARY) or not origin.effective:
-        return difference
-    if origin.effective == there.states[name].effective and state.modified >= origin.modified > 0:
-        text = f"{difference.name} was generated separately from an equal {os.fsdecode(name)}"
-        return difference._replace(text=text, can_copy=False, newer_at=0, is_harmless=True)
-    return difference
+    text = f"{difference.name} was generated separately from an equal source"
+    return difference._replace(text=text, can_copy=False, newer_at=0, is_harmless=True)
 
 
 def _compare_file(item: Item, path: str, active: str, wanted: State, state: State) -> Difference | None:

@@ -156,7 +156,7 @@ class Examiner:
                 return State(hashlib.file_digest(file, "sha256").hexdigest()[:16], access, modified=modified)
             content = file.read(_TEXT_BYTES_MAX)
         if b"\0" in content:
-            return State(_digest(content), access, modified=modified, effective=f"{BINARY}{len(content)}")
+            return State(_digest(content), access, modified=modified, effective=_compiled_from(path, status))
         identities = tuple(each.decode() for each in self._identity.findall(content)[:_IDENTITIES_MAX])
         anonymous = self._identity.sub(b"\0", content) if identities else content
         neutral = _digest(anonymous) if identities else ""
@@ -186,6 +186,20 @@ class Examiner:
             case _:
                 value = self._versions.get(item.name)
         return None if value is None else State(value)
+
+
+def _compiled_from(path: str, status: os.stat_result) -> str:
+    """Identify a table such as Postfix's aliases.db by its size and source, because its content has a random seed.
+
+    The result is empty unless the configuration file of the same name exists, and is not newer than the table.
+    """
+    source = os.path.splitext(path)[0]
+    with suppress(OSError):
+        if source != path and is_configuration(source) and os.path.isfile(source):
+            with open(source, "rb") as file:
+                if os.fstat(file.fileno()).st_mtime <= status.st_mtime:
+                    return f"{BINARY}{status.st_size} {_digest(_COMMENT_LINE.sub(b'', file.read(_TEXT_BYTES_MAX)))}"
+    return ""
 
 
 def _digest(content: bytes) -> str:

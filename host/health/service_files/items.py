@@ -68,7 +68,7 @@ class State(Struct, frozen=True, array_like=True):
     modified: int = 0
     """The modification time, if it was requested."""
     effective: str = ""
-    """For a configuration file, a digest like `neutral` without the comment lines. Otherwise `BINARY` and the size."""
+    """For a configuration file, a digest like `neutral` without comments. For a table, `BINARY` and its source."""
 
 
 class Examined(Struct, frozen=True):

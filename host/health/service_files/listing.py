@@ -49,6 +49,9 @@ _ACCOUNT = re.compile(r"(?:user|uid|owner)[\s=:\"']+([a-z_][\w-]*)", re.IGNORECA
 _HOMES = ("/var/lib/*", "/var/spool/*", "/var/*", "/srv/*")
 _PACKAGED_AGENTS = tuple(f"/usr/lib/ocf/resource.d/{each}/" for each in ("pacemaker", "pacekeeper"))
 _OF_THE_SYSTEM = ("/var/lib", "/var/spool", "/var/lib/systemd", "/var/lib/misc", "/var/lib/dpkg")
+_TABLES = (".db", ".cdb", ".lmdb")
+"""A server that is given /etc/aliases reads the table that was compiled from that file."""
+_MAIL_SERVERS = frozenset({"mail-transport-agent", "MTA"})
 _MODULE_PREFIXES = ("python3-", "php", "ruby-", "node-")
 _INTERPRETERS = re.compile(r"(ba|da|z)?sh|env|flock|nice|sleep|true|python[\d.]*|perl|ruby[\d.]*|java|node(js)?")
 
@@ -80,6 +83,7 @@ class FileList:
         self._data: set[str] = set()
         """The written paths whose content should survive a failover."""
         self._requested: list[str] = []
+        self._state: set[str] = set()
         self._packaged = set(STATE)
         """The directories that the service's packages or the base system have installed."""
         self.words: set[str] = set()
@@ -207,6 +211,12 @@ class FileList:
         if is_data and is_persistent and exists and kept not in _OF_THE_SYSTEM:
             self._data.add(kept)
 
+    def add_state(self, path: str) -> None:
+        """Add a path that the unit itself declares as written. Listing it in `files` does not make it read-only."""
+        self.add_written(path)
+        if is_below(path, STATE):
+            self._state.add(os.path.realpath(path))
+
     def add_owned_directories(self, since: float) -> None:
         """Add the directories of the service's user that have changed since the Unix time `since`.
 
@@ -253,6 +263,8 @@ class FileList:
                 self.add_written(path)
             elif stat.S_ISREG(status.st_mode) or (stat.S_ISDIR(status.st_mode) and not is_shared_directory(path)):
                 self._add_content(path)
+                for table in filter(os.path.isfile, (path + each for each in _TABLES)):
+                    self._add_content(table)
 
     def _resolve(self, path: str) -> str:
         """Add the symbolic links that lead to a path, and return its real path, or "" if it is not to be listed."""
@@ -353,6 +365,8 @@ class FileList:
         owners = database.of(self._system_paths)
         names = {owners[each] for each in self._configured_by if each in owners}
         for package, files in sorted(packages.files_of(names).items()):
+            if package in database.installed and _MAIL_SERVERS.intersection(database.installed[package].provides):
+                self.add_path("/var/mail")  # The distributions' policies make this the default for mailboxes.
             for path in (each.path for each in files):
                 parent = os.path.dirname(path)
                 is_default = parent in ("/etc/default", "/etc/sysconfig")
@@ -363,7 +377,8 @@ class FileList:
 
     def data(self, database: packages.Owners) -> dict[str, DataPlace]:
         """Return the paths to which the service writes its data, and what a failover does with each."""
-        paths = sorted(each for each in self._data if each not in self._requested and each.isprintable())
+        read_only = set(self._requested) - self._state
+        paths = sorted(each for each in self._data - read_only if each.isprintable())
         outermost = [each for each in paths if self._data.isdisjoint(map(str, PurePath(each).parents))][:_PATHS_MAX]
         places = {each: self._declaration.place_of(each, is_packaged=each in self._packaged) for each in outermost}
         # The search for a path's package is slow, and matters only for undeclared data.

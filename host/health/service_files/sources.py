@@ -80,7 +80,7 @@ def add_unit(files: FileList, unit: Unit) -> None:
     for key, base in _MANAGED_DIRECTORIES.items():  # systemd creates these directories at each start.
         files.exclude(f"{base}/{each}" for each in words_of(unit, key))
     for each in words_of(unit, "StateDirectory"):
-        files.add_written(f"/var/lib/{each}")
+        files.add_state(f"/var/lib/{each}")
     if has_own_files(unit):
         return
     user = "" if unit.get("DynamicUser") == ["yes"] else unit.get("User", [""])[0]
@@ -88,8 +88,10 @@ def add_unit(files: FileList, unit: Unit) -> None:
     files.add_user(files.user)
     files.add_owned_directories(started_at(unit))
     for path in (word.lstrip("-+") for word in words_of(unit, "ReadWritePaths")):
-        if not path.startswith("/etc"):  # Some servers may rewrite their configuration.
-            files.add_written(path, is_data=not is_shared_directory(path) or path.count("/") > 1)
+        if path.count("/") == 1 and is_shared_directory(path):
+            files.add_written(path, is_data=False)
+        elif not path.startswith("/etc/"):  # Some servers may rewrite their configuration.
+            files.add_state(path)
     directory = unit.get("WorkingDirectory", [""])[0].lstrip("!-")
     if os.path.isabs(directory):
         files.add_application(directory)

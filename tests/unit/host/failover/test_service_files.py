@@ -346,3 +346,18 @@ def test_only_the_entries_of_a_directory_that_systemd_creates_are_compared():
     assert compare([item], "n1", _with_parents(active), _with_parents(), shares_files=False) == []
     (found,) = compare([item], "n1", _with_parents(active), _with_parents(passive), shares_files=False)
     assert found.text == "/var/log/shop/out belongs to root, not to shop"
+
+
+def test_a_unit_s_state_directory_cannot_be_declared_as_read_only(app, tmp_path):
+    (state := tmp_path / "var/cache-server").mkdir(parents=True)
+    (state / "dump").write_text("data")
+    files = FileList((), NAMES, ())
+    files.add_requested(str(state))
+    files.add_state(str(state))
+    assert list(files.data(packages.Owners()).values()) == ["local"]
+
+
+def test_the_compiled_table_of_a_mentioned_file_is_listed(app, tmp_path):
+    for name in ("aliases", "aliases.db"):
+        (tmp_path / name).touch()
+    assert ("content", f"{tmp_path}/aliases.db") in listed(lambda files: files.add_text(f"hash:{tmp_path}/aliases"))
