@@ -156,10 +156,13 @@ def _advice(files: ResourceFiles, name: str, relevant: Sequence[tuple[str, Diffe
     inherited = sorted({node for node, each in relevant if each.is_inherited})
     if files.unready and files.unready != files.source:
         yield f"{name} runs on {files.unready}, which was not ready for it, so {files.source} is the reference"
-    if len(inherited) == 1:
+    if any(each.is_inherited and not each.is_newer for _, each in relevant):
+        yield "Both nodes have changed the same file. Merge the two versions, or declare the file if it holds data"
+        yield _choose_source(name)
+    elif len(inherited) == 1:
         yield f"{inherited[0]} has changes from before the failover. To copy them, run '{copy} --from {inherited[0]}'"
     elif any(each.can_copy for _, each in relevant):
-        is_newer = any(each.newer_at and each.change == "differs" for _, each in relevant)
+        is_newer = any(each.is_newer and each.modified and each.change == "differs" for _, each in relevant)
         if files.is_only_server and not is_newer and not inherited:
             yield f"To copy the files from {files.source}, run '{copy}'"
         else:
@@ -259,7 +262,7 @@ def _objection_to_active_node(files: ResourceFiles) -> str:
     if files.unready and any(each.can_copy for _, each in every):
         return f"{files.unready} was not ready for the service when it took over"
     if inherited := next(((node, each) for node, each in every if each.is_inherited), None):
-        return f"{inherited[0]} has a newer {printable(inherited[1].name)} from before the failover"
+        return f"{inherited[0]} changed {printable(inherited[1].name)} before the failover"
     return ""
 
 
@@ -321,4 +324,6 @@ def _text(node: str, difference: Difference) -> str:
 
 
 def _newer(node: str, difference: Difference) -> str:
-    return f" (newer on {node})" if difference.newer_at and difference.change == "differs" else ""
+    return (
+        f" (newer on {node})" if difference.is_newer and difference.modified and difference.change == "differs" else ""
+    )

@@ -110,7 +110,7 @@ class NodeComparison:
         if (source := self._setups.references.get(resource)) is None:
             for node in (each for each in self._facts if each != active):
                 found = self._between(resource, active, node, shares_files=shares_files)
-                texts += (f"{node} has a newer {each.name}" for each in found if each.is_inherited)
+                texts += (f"{node} has an uncopied change of {each.name}" for each in found if each.is_inherited)
         elif source and (reference := self._of(resource, source)) is not None and reference.items:
             found = self._between(resource, source, active, shares_files=shares_files)
             texts = [f"compared with {source}, {each.text}" for each in found if each.change != "not-checked"]

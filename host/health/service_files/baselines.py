@@ -28,6 +28,7 @@ class Baselines(msgspec.Struct):
     of_resource: dict[str, str] = {}
     """The digest of each primitive's snapshot."""
     accepted: dict[str, list[str]] = {}
+    equal_at: dict[str, int] = {}
 
 
 def answer(question: MachineQuestion) -> bytes:
@@ -37,7 +38,7 @@ def answer(question: MachineQuestion) -> bytes:
         stored = update(NodeDirectories.from_environment().state / FILE_NAME, facts, question)
         changes = {digest: _changed_keys(each, facts) for digest, each in stored.snapshots.items()}
         changed = {name: changes[stored.of_resource[name]] for name in question.resources if name in stored.of_resource}
-        machine = Machine(facts, damaged_files(question.packages), changed, stored.accepted)
+        machine = Machine(facts, damaged_files(question.packages), changed, stored.accepted, stored.equal_at)
     except OSError as error:
         machine = Machine(not_checked=str(error))
     except ProgramError as error:
@@ -54,6 +55,7 @@ def update(path: Path, facts: dict[str, str], question: MachineQuestion) -> Base
         before = msgspec.json.encode(stored)
         digest = hashlib.sha256(msgspec.json.encode(facts, order="sorted")).hexdigest()[:16]
         stored.of_resource |= dict.fromkeys(question.serving, digest)
+        stored.equal_at |= question.equal_at
         for name in question.resources if question.accepted is not None else ():
             stored.of_resource[name] = digest
             stored.accepted[name] = question.accepted or []

@@ -15,9 +15,9 @@ from cib.values.scalars import MINUS_INFINITY
 from crmd.client import ClientError
 from crmd.incidents.operation_timings import newest
 from host.health.failover.dependencies import primitives_of
-from host.health.failover.node_facts import NodeFacts, Scope
+from host.health.failover.node_facts import NodeFacts, ResourceFacts, Scope
 from host.health.node_inspection import inspect_for_failover
-from host.health.service_files.differences import with_parents
+from host.health.service_files.differences import compare, with_parents
 from host.health.service_files.items import Examined, Item, Machine, MachineQuestion, NodeStates, Question
 from host.health.service_files.setups import Setups, is_real_service
 from ipc import exit_codes
@@ -61,7 +61,7 @@ def examine_nodes(document: Document, facts: dict[str, NodeFacts], now: int, *, 
     proven = {name: [each.base_id for each in running if each not in unready] for name, running in serving.items()}
     files, are_equal = _examine_files(document, facts)
     starts = past_starts(cluster) if starts is None and not are_equal else starts
-    return Setups(files, _examine_machines(document, facts, proven), references, starts or {})
+    return Setups(files, _examine_machines(document, facts, proven, files, now), references, starts or {})
 
 
 def past_starts(cluster: Cluster) -> dict[tuple[str, str], int]:
@@ -122,16 +122,29 @@ def _machine_question(facts: Mapping[str, NodeFacts]) -> MachineQuestion:
 
 
 def _examine_machines(
-    document: Document, facts: Mapping[str, NodeFacts], serving: Mapping[str, Collection[str]]
+    document: Document,
+    facts: Mapping[str, NodeFacts],
+    serving: Mapping[str, Collection[str]],
+    files: NodeStates,
+    now: int,
 ) -> dict[str, Machine]:
     question = _machine_question(facts)
 
     def ask(node: str) -> Machine | None:
         here = [each for each in question.resources if each in serving.get(node, ())]
-        return _ask_machine(document, node, replace(question, serving=here))
+        equal_at = {name: now for name in here if _has_equal_copy(facts[node].resources.get(name), node, files)}
+        return _ask_machine(document, node, replace(question, serving=here, equal_at=equal_at))
 
     answers = map_nodes(ask, facts) if question.resources and len(facts) > 1 else {}
     return {node: each for node, each in answers.items() if each is not None}
+
+
+def _has_equal_copy(uses: ResourceFacts | None, node: str, files: NodeStates) -> bool:
+    trees = [each for each in (uses.items if uses else ()) if each.kind == "content"]
+    others = (
+        compare(trees, node, files[node], each, shares_files=False) for name, each in files.items() if name != node
+    )
+    return bool(trees) and any(all(each.is_harmless for each in found) for found in others)
 
 
 def accept_machine(document: Document, facts: Mapping[str, NodeFacts], node: str, fingerprints: list[str]) -> str:

@@ -25,8 +25,10 @@ class Difference(NamedTuple):
     text: str
     can_copy: bool = False
     """Whether copying the path from the active node, or removing an extra path, ends the difference."""
-    newer_at: int = 0
-    """The file's modification time, if that is later than the last change of the same path on the active node."""
+    modified: int = 0
+    """The modification time of a file that differs in content or is extra."""
+    is_newer: bool = False
+    """Whether that time is later than the time of the active node's file."""
     is_harmless: bool = False
     """Whether the files differ only in comments, were generated from equal sources, or are extra outside /etc."""
     fingerprint: str = ""
@@ -121,7 +123,7 @@ def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> 
     for key in sorted(here.states.keys() - there.states.keys()) if item.kind == "content" else ():
         path, modified = os.fsdecode(key), here.states[key].modified
         text = f"{path} exists, but not on {active}"
-        yield Difference(item, path, "extra", text, is_loaded, modified, is_harmless=not is_loaded)
+        yield Difference(item, path, "extra", text, is_loaded, modified, True, is_harmless=not is_loaded)
 
 
 def _data_entry_problem(path: str, wanted: State, state: State) -> str:
@@ -139,9 +141,9 @@ def _judged(difference: Difference, wanted: State, state: State) -> Difference:
     if not state.effective or state.effective != wanted.effective:
         return difference
     if not state.effective.startswith(BINARY):
-        return difference._replace(text=f"{difference.name} differs only in comments", newer_at=0, is_harmless=True)
+        return difference._replace(text=f"{difference.name} differs only in comments", modified=0, is_harmless=True)
     text = f"{difference.name} was generated separately from an equal source"
-    return difference._replace(text=text, can_copy=False, newer_at=0, is_harmless=True)
+    return difference._replace(text=text, can_copy=False, modified=0, is_harmless=True)
 
 
 def _compare_file(item: Item, path: str, active: str, wanted: State, state: State) -> Difference | None:
@@ -157,8 +159,8 @@ def _compare_file(item: Item, path: str, active: str, wanted: State, state: Stat
         if state.identities and wanted.identities and state.identities != wanted.identities:
             return Difference(item, path, "differs", f"{path} differs in more than the nodes' names and addresses")
         # A directory may hold files that were not compared, so it is never replaced.
-        newer_at = state.modified if state.modified > wanted.modified > 0 else 0
-        return Difference(item, path, "differs", f"{path} differs", state.value != DIRECTORY, newer_at)
+        is_newer = state.modified > wanted.modified > 0
+        return Difference(item, path, "differs", f"{path} differs", state.value != DIRECTORY, state.modified, is_newer)
     if state.access != wanted.access:
         text = f"{path} has the owner and mode {state.access}, not {wanted.access}"
         return Difference(

@@ -107,6 +107,8 @@ class MachineQuestion(Struct, frozen=True):
     """The names and permanent addresses of all nodes."""
     serving: list[str] = []
     """The primitives that run on the node, so that the machine's present state becomes their baseline."""
+    equal_at: dict[str, int] = {}
+    """For those of them whose files are equal on another node, the Unix time at which the comparison began."""
     accepted: list[str] | None = None
     """If given, the fingerprints of the differences that the administrator accepts for all `resources`."""
 
@@ -122,5 +124,7 @@ class Machine(Struct, frozen=True):
     """For each primitive that has a baseline on this node, the keys that have changed since."""
     accepted: dict[str, list[str]] = {}
     """For each primitive, the fingerprints of the accepted differences."""
+    equal_at: dict[str, int] = {}
+    """For each primitive, the last time at which it ran on this node and its files were equal on another node."""
     not_checked: str = ""
     """Why the machine could not be described."""

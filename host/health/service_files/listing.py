@@ -211,6 +211,22 @@ class FileList:
         if is_data and is_persistent and exists and kept not in _OF_THE_SYSTEM:
             self._data.add(kept)
 
+    def add_changed_files(self, since: float) -> None:
+        """Add the files in the application's directories that have changed since the Unix time `since`.
+
+        An administrator's edit looks the same, so only the wizard uses this, and `files` overrides it.
+        """
+        trees = [each.name for each in self._items if each.kind == "content"]
+        for tree in (each for each in trees if os.path.isdir(each) and not is_below(each, ["/etc", *self._requested])):
+            boundaries = [*self._network_mounts, *self._mount_points, *self._requested]
+            for path, status in islice(walk(tree, self._written.__contains__, boundaries), FILES_MAX):
+                if (
+                    stat.S_ISREG(status.st_mode)
+                    and status.st_mtime > since
+                    and Item("content", path) not in self._items
+                ):
+                    self.add_written(path)
+
     def add_state(self, path: str) -> None:
         """Add a path that the unit itself declares as written. Listing it in `files` does not make it read-only."""
         self.add_written(path)

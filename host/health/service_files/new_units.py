@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from host.health.failover.listeners import Listeners
 from host.health.failover.node_facts import Listener
-from host.health.failover.units import Unit, command_lines, parts_of, read_units, with_related
+from host.health.failover.units import Unit, command_lines, parts_of, read_units, started_at, with_related
 from host.health.service_files import packages, sources
 from host.health.service_files.data_directories import DataDeclaration
 from host.health.service_files.listing import FileList
@@ -41,6 +41,8 @@ def describe_units(query: UnitQuery) -> dict[str, UnitReport]:
             sources.add_unit(files, each)
         files.add_package_directories(owners)
         sources.add_open_files(files, names)
+        if since := started_at(unit):
+            files.add_changed_files(since + 1)
         is_service = names[0].endswith(".service")
         reports[name] = UnitReport(
             is_running=unit.get("ActiveState") == ["active"],

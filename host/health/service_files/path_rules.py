@@ -27,7 +27,7 @@ _NODE_SPECIFIC = (
         "crypttab", "lvm", "mdadm", "mdadm.conf", "multipath", "default/grub*",
     )),
     "*/__pycache__", "*/.git", "*/lost+found", "*~", "*.swp", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.bak",
-    "*.bak[.-]*", "*.backup", "*.old", "*.save", "*.orig", "*.log", "*.log.[0-9]*", "*.pid",
+    "*.bak[.-]*", "*.backup", "*.old", "*.save", "*.orig", "*.log", "*.log.[0-9]*", "*.pid", "*/.*.lock",
     f"*/{start_guard_files.NAME}",
 )  # fmt: skip
 _SHARED = re.compile(

@@ -52,14 +52,18 @@ class Setups(Struct, frozen=True):
     def _with_history(self, difference: Difference, resource: str, active: str, node: str) -> Difference:
         """Mark a file that was changed while the service ran on `node`, but had not been copied when it left."""
         took_over_at = self.starts.get((resource, active), 0)
-        if (resource, node) not in self.starts or not 0 < difference.newer_at <= took_over_at:
+        if (resource, node) not in self.starts or not 0 < difference.modified <= took_over_at:
+            return difference
+        # If both nodes have changed the file, the active node's version is newer, but lacks the other node's change.
+        equal_at = max(self.starts[resource, node], self.machines.get(node, Machine()).equal_at.get(resource, 0))
+        if not difference.is_newer and difference.modified <= equal_at:
             return difference
         if difference.change == "extra":
             states = self.files[active].get(difference.item, Examined()).states
             parent = states.get(os.fsencode(os.path.dirname(difference.name)))
             if parent is not None and parent.modified > took_over_at:
                 return difference  # The file was probably deleted on purpose since.
-            if difference.is_harmless and difference.newer_at < self.starts[resource, node]:
+            if difference.is_harmless and difference.modified < self.starts[resource, node]:
                 return difference  # A copy leaves old files outside /etc in place.
         return difference._replace(is_inherited=True, is_harmless=False)
 

@@ -119,14 +119,16 @@ def users_file(value, modified):
 
 @pytest.mark.parametrize(
     ("modified", "has_run", "is_inherited"),
-    [(200, True, True), (400, True, False), (200, False, False), (50, True, False)],
+    [(200, True, True), (400, True, False), (200, False, False), (5, True, False)],
 )
 def test_a_change_from_before_the_failover_counts_against_the_active_node(modified, has_run, is_inherited):
     starts = {("web", "n1"): 300} | ({("web", "n2"): 10} if has_run else {})
     setups = Setups({"n1": users_file("a", 100), "n2": users_file("b", modified)}, starts=starts)
     result, lines = assess(SITE, {"n1": facts(web=USES)}, setups=setups)
     assert (result.state == "ready") is is_inherited
-    assert ("site runs on n1, which was not ready for it: n2 has a newer /etc/web/users" in lines) is is_inherited
+    assert (
+        "site runs on n1, which was not ready for it: n2 has an uncopied change of /etc/web/users" in lines
+    ) is is_inherited
 
 
 def test_an_unready_active_node_is_not_the_reference():
@@ -151,4 +153,13 @@ def test_a_new_application_file_that_stayed_on_the_previous_node_is_reported(mod
     files = {"n1": {tree: Examined()}, "n2": {tree: Examined({b"/opt/web/plugin": State("a", modified=modified)})}}
     setups = Setups(files, starts={("web", "n1"): 300, ("web", "n2"): 10})
     result, lines = assess(SITE, {"n1": facts(web=ResourceFacts(items=[tree]))}, setups=setups)
-    assert (result.state, "n2 has a newer /opt/web/plugin" in lines) == ("ready", is_reported)
+    assert (result.state, "n2 has an uncopied change of /opt/web/plugin" in lines) == ("ready", is_reported)
+
+
+@pytest.mark.parametrize(("equal_at", "is_reported"), [(100, True), (250, False)])
+def test_a_change_on_the_new_node_does_not_hide_an_uncopied_one(equal_at, is_reported):
+    files = {"n1": users_file("a", 400), "n2": users_file("b", 200)}
+    machines = {"n1": Machine(), "n2": Machine(equal_at={"web": equal_at})}
+    setups = Setups(files, machines, starts={("web", "n1"): 300, ("web", "n2"): 10})
+    lines = assess(SITE, {"n1": facts(web=USES)}, setups=setups)[1]
+    assert ("n2 has an uncopied change of /etc/web/users" in lines) is is_reported

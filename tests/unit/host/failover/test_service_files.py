@@ -361,3 +361,13 @@ def test_the_compiled_table_of_a_mentioned_file_is_listed(app, tmp_path):
     for name in ("aliases", "aliases.db"):
         (tmp_path / name).touch()
     assert ("content", f"{tmp_path}/aliases.db") in listed(lambda files: files.add_text(f"hash:{tmp_path}/aliases"))
+
+
+def test_the_wizard_takes_a_file_that_changed_while_the_unit_ran_for_data(app):
+    for name in ("notes.json", "old.json"):
+        (app / name).write_text("[]")
+    os.utime(app / "old.json", (50, 50))
+    files = FileList((), NAMES, ())
+    files.add_program(f"{app}/server.py")
+    files.add_changed_files(100)
+    assert files.data(packages.Owners()) == {f"{app}/notes.json": "local"}
