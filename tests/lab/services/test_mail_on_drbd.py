@@ -120,7 +120,8 @@ def start_on_one_machine(site: EmulatedSite) -> None:
 def replicate(site: EmulatedSite) -> None:
     site.do(block("drbd.md", "stop the units that they have started"), "node2")
     recipe = block("drbd.md", "On node1, create the service").replacing({"/dev/sdb1": f"{DISK}mail"})
-    site.do(recipe, "node1")
+    for command in recipe.commands:  # Together, they can exceed the time limit of one script.
+        site.do(command, "node1")
     site.do("touch /run/clustered", "client")
     has_all_mail(site, "node1")
 
