@@ -64,7 +64,7 @@ class Preparation(Struct, frozen=True):
     family.
     """
 
-    nodes: Literal["each", "one"]
+    nodes: Literal["each", "one", "each other"]
     purpose: str
     commands: str
 

@@ -13,7 +13,7 @@ from manage.wizards.descriptions import page_text
 class Page:
     packages: list[str]
     steps: list[tuple[str, str]]
-    """The preparation steps: where to run them (`each` node or `one`), and their commands."""
+    """The preparation steps: where to run them (`each` node, `one` or `each other`), and their commands."""
     command: str
 
 
@@ -33,7 +33,9 @@ def page(
         assert example in text, example
         text = text.replace(example, value)
     steps = re.findall(
-        r"^Run first on (each|one) node, .*:\n((?s:.+?)\n)(?=\n(?:Run first on |Example: ))", text, re.MULTILINE
+        r"^Run first on (each|one|each other) node, .*:\n((?s:.+?)\n)(?=\n(?:Run first on |Example: ))",
+        text,
+        re.MULTILINE,
     )
     packages = shlex.split(steps.pop(0)[1].removeprefix("apt-get install")) if wizard.packages else []
     return Page(packages, steps, text.rpartition("\nExample: ")[2])

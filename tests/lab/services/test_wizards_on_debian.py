@@ -72,7 +72,7 @@ def follow(site: Site, told: Page) -> None:
     for package in told.packages:
         install(site, package)
     for nodes, commands in told.steps:
-        site.everywhere(commands, site.names if nodes == "each" else site.names[:1])
+        site.everywhere(commands, {"each": site.names, "one": site.names[:1], "each other": site.names[1:]}[nodes])
     said = site.do(f"{told.command} 2>&1")
     assert "WARNING" not in said, said
     site.settle()  # `wait_running` also accepts a pending start.
