@@ -136,6 +136,6 @@ def _about_local_data(cluster: Cluster, node: Node, deadline: float) -> Iterator
                     "upgrade.local-data",
                     f"the installed version refuses a planned move of {name}",
                     f"its data in {printable(', '.join(paths))} would stay on {node.name}",
-                    remedy=advise("Share, replicate or declare the data", "crm help manual applications"),
+                    remedy=advise("Share, replicate or declare the data", "crm help", "manual", "applications"),
                     resources=(running[name],),
                 )
