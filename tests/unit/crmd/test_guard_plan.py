@@ -45,6 +45,7 @@ def units(lines, node="a"):
         (f"{WEB};{OTHER};group g other web;clone c g", GUARDED),
         (f"{WEB};{OTHER};clone c web;order o Mandatory: other c", GUARDED),
         (f"{WEB};{OTHER};clone c web;order o Mandatory: c other", {}),
+        ("primitive lvm ocf:heartbeat:lvmlockd;clone c lvm", {"lvmlockd.service": False, "lvmlocks.service": False}),
         ("primitive dlm ocf:pacemaker:controld;clone c dlm", {"dlm.service": False}),
         ("primitive db ocf:pacekeeper:postgresql;clone c db", {"postgresql.service": False}),
         ("primitive db ocf:pacekeeper:postgresql;clone c db meta target-role=Stopped", {"postgresql.service": True}),

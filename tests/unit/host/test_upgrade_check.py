@@ -32,6 +32,11 @@ def codes():
     return [each.code.removeprefix("upgrade.") for each in local_check.check_local_upgrade(LiveBackend())]
 
 
+@pytest.fixture(autouse=True)
+def no_local_data(monkeypatch):
+    monkeypatch.setattr(local_check, "check_local_node", lambda *_: [])
+
+
 @pytest.fixture
 def nodes(monkeypatch, tmp_path):
     """A cluster whose service runs on the local node, also according to the real agent."""

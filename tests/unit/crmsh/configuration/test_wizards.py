@@ -9,12 +9,14 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from cib.tree.xml import to_line
 from crmd.classic_import.haresources import parse_haresources
 from crmd.classic_import.to_cib import LegacySettings, plan_import
 from crmd.recorded.fencer_adapter import devices_of
+from crmd.remote_messages import Inspected
 from crmsh.levels.configuration.wizards import run as run_wizard
 from crmsh.levels.framework.command_framework import Cancelled, ShellSession
 from crmsh.levels.root import LEVEL
@@ -30,6 +32,8 @@ from manage.wizards.arguments import WizardError, fill
 from manage.wizards.definition import all_parameters, load, names
 from manage.wizards.descriptions import page_text, preparations
 from manage.wizards.parameter_types import KINDS, is_valid
+from manage.wizards.preflight import apply_findings
+from manage.wizards.service_checks import UnitReport
 from stonith.topology import levels_for
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -320,8 +324,23 @@ def test_single_unit_that_runs_on_another_node_is_an_error(monkeypatch: pytest.M
         b'<status><node_state id="2" uname="n2" join="member"/></status></cib>'
     )
     monkeypatch.setattr(service_checks, "_unit_states", lambda units, node: ["running shop"])
-    (problem,) = service_checks.check_service_units(copy, {"unit": "shop", "node": "n1"}).problems
+    monkeypatch.setattr(service_checks, "inspect_node", lambda *_: Inspected(0, b"{}"))
+    (problem,) = service_checks.check_service_units(copy, {"id": "shop", "unit": "shop", "node": "n1"}).problems
     assert problem.startswith("shop is already running on n2")
+
+
+def test_service_gets_its_subunit_and_checks_and_must_declare_its_data(monkeypatch: pytest.MonkeyPatch) -> None:
+    reports = {
+        "mail": UnitReport(True, ["mail@-.service"], ["25", "587"], {"/var/spool/mail": "local"}),
+        "imap": UnitReport(True, [], ["143"], {"/var/lib/imap": "disposable"}),
+    }
+    monkeypatch.setattr(service_checks, "inspect_node", lambda *_: Inspected(0, msgspec.json.encode(reports)))
+    copy = service_copy(unit="mail,imap")
+    checked = service_checks.check_service_units(copy, {"id": "shop", "unit": "mail,imap", "node": "n1"})
+    assert checked.problems[:-1] == ("a failover would leave the data in /var/spool/mail behind",)
+    apply_findings(copy, checked)
+    checks = copy.root.xpath(".//nvpair[@name='check_tcp']/@value")
+    assert (copy.find("shop").get("type"), checks) == ("mail@-", ["25,587", "143"])
 
 
 def test_service_prefers_the_local_node_only_if_it_is_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
