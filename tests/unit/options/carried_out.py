@@ -493,12 +493,22 @@ def when_a_crashed_resource_is_stopped(setting):
     return stage.times("stop a", since=2020)
 
 
-def compared_files(meta):
+def local_facts(meta, parameters=""):
     copy = WorkingCopy.from_bytes(stack_cib(nodes=("n1",)).encode())
-    copy.enter(f"primitive a ocf:pacekeeper:Dummy meta priority=0 {meta}")
+    copy.enter(f"primitive a ocf:pacekeeper:Dummy {parameters} meta priority=0 {meta}")
     cluster = cluster_of(copy.document, 0)
     parts = check_local_node(cluster, cluster.nodes[0], float("inf"), Scope(["a"], "n1"))
-    return [item.name for part in parts for each in part.resources.values() for item in each.items]
+    return next(each for part in parts for each in part.resources.values())
+
+
+def compared_files(meta):
+    return [item.name for item in local_facts(meta).items]
+
+
+@effect("resource", "disposable-data", {None: "local", "/usr/bin": "disposable"})
+@effect("resource", "replicated-data", {None: "local", "/usr/bin": "replicated"})
+def where_the_data_is(setting):
+    return local_facts(setting, "datadir=/usr/bin").data["/usr/bin"]
 
 
 @effect("resource", "files", {None: [], "/srv/absent": ["/srv/absent"]})
