@@ -40,8 +40,6 @@ DATA = """mariadb -e "CREATE DATABASE app; CREATE TABLE app.events (ts TIMESTAMP
   INSERT INTO app.events VALUES ('2020-01-01 12:00:00'); GRANT ALL ON app.* TO app IDENTIFIED BY 'apppw'"
 """
 KEY = "redis-cli --no-auth-warning -a adminpw set k kept; rm -rf /srv/kv/appendonlydir"
-UNDETECTED = {"github/gh-ost/issues/247", "olhoneles/olhoneles/issues/16", "Linbreux/wikmd/pull/63"}
-"""No file of a service shows that it depends on the time zone, a locale or a module that an interpreter loads."""
 
 
 @pytest.fixture
@@ -110,7 +108,7 @@ def test_health_names_the_faults_that_clients_then_see(site):
         site.ask("redis-cli -a adminpw config set save ''", "node2")  # Redis does not stop while it cannot save.
         fail_over(site, "node1")
         site.do("\n".join(each.repair for each in faults), "node2")
-        site.do("\n".join([KEY, *(f"crm resource copy-files {name} 2>&1" for name in UNITS)]), "node1")
+        site.do("\n".join([KEY, *(f"crm resource copy-files {name} --from node1 2>&1" for name in UNITS)]), "node1")
         site.do("crm resource cleanup")
-    assert missed == UNDETECTED
+    assert missed == set()
     assert fail_over(site, "node2") == set()
