@@ -40,6 +40,11 @@ class Setups(Struct, frozen=True):
         found = compare(uses.items, active, *states, shares_files=shares_files)
         judged = (self._with_history(each, resource, active, node) for each in found)
         found = [each for each in judged if not (each.is_harmless and each.change == "extra")]
+        if resource not in self.machines.get(node, Machine()).changed:
+            # A server that starts as root, such as nginx, may set the owners of its directories at its first start.
+            found = [
+                each for each in found if each.item.kind != "data" or each.item.user or each.name == each.item.name
+            ]
         more = list(_extra_drop_ins(uses, facts, active))
         if active in self.machines and node in self.machines and is_real_service(uses):
             more += compare_machines(resource, uses, active, self.machines[active], self.machines[node])

@@ -33,7 +33,7 @@ group ng ng-ip ng-unit
 group ap ap-ip ap-unit
 group lb lb-unit lb-ip
 group db db-fs db-ip db-unit
-group kv kv-fs kv-ip kv-unit
+group kv kv-fs kv-ip kv-unit meta disposable-data=/var/lib/redis
 group py py-ip py-unit
 """
 DATA = """mariadb -e "CREATE DATABASE app; CREATE TABLE app.events (ts TIMESTAMP);

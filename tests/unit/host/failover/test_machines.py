@@ -163,3 +163,15 @@ def test_a_change_on_the_new_node_does_not_hide_an_uncopied_one(equal_at, is_rep
     setups = Setups(files, machines, starts={("web", "n1"): 300, ("web", "n2"): 10})
     lines = assess(SITE, {"n1": facts(web=USES)}, setups=setups)[1]
     assert ("n2 has an uncopied change of /etc/web/users" in lines) is is_reported
+
+
+@pytest.mark.parametrize(("changed", "count"), [({}, 0), ({"web": []}, 1)])
+def test_owners_in_a_root_server_s_directory_matter_once_it_has_run_there(changed, count):
+    item = Item("data", "/var/web")
+    files = {
+        node: {item: Examined({b"/var/web/body": State("", user)})} for node, user in (("n1", "www"), ("n2", "bin"))
+    }
+    setups = Setups(files, {"n2": Machine(changed=changed)})
+    assert (
+        len(setups.differences("web", ("n1", ResourceFacts(items=[item])), ("n2", USES), shares_files=False)) == count
+    )
