@@ -25,7 +25,7 @@ _PROGRAM_S = 5.0
 _FOR_THE_HARDWARE = re.compile(r"(linux|firmware|kernel|grub2?|shim)(-|$)|.*-(microcode|firmware)$")
 _OF_THE_CLUSTER = re.compile(r"heartbeat|pacekeeper|pacemaker|corosync|sbd|booth|getty@|serial-getty@")
 _LOCAL_SOFTWARE = (
-    "/usr/local/bin/*", "/usr/local/sbin/*", "/usr/local/lib/*.so*", "/usr/local/lib/node_modules/*",
+    "/usr/local/bin/*", "/usr/local/lib/*.so*", "/usr/local/lib/node_modules/*",
     "/usr/local/lib*/python3*/*-packages/[!_]*",
 )  # fmt: skip
 _SYSTEM_FILES = (
