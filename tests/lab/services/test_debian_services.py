@@ -48,7 +48,10 @@ CONFIGURATION = """\
 property stonith-enabled=true
 op_defaults timeout=100s
 primitive power stonith:fence_lab params socket=/lab/power pcmk_host_list="node1 node2"
-""" + "".join(f"primitive {name} systemd:{unit} op monitor interval=1s\n" for name, unit in UNITS.items())
+""" + "".join(
+    f"primitive {name} systemd:{unit} op monitor interval=1s meta disposable-data=/var/lib/redis,/var/lib/postgresql\n"
+    for name, unit in UNITS.items()
+)
 
 
 class Cluster:
