@@ -64,6 +64,12 @@ server.login("ann@example.test", "secret")
 server.select()
 print(server.fetch("1:*", "(BODY.PEEK[HEADER.FIELDS (SUBJECT)])"))
 """
+SPLIT = """
+nft 'add table ip split; add chain ip split in { type filter hook input priority 0; }'
+nft 'add chain ip split out { type filter hook output priority 0; }'
+nft 'add rule ip split in ip saddr 192.0.2.2 drop; add rule ip split out ip daddr 192.0.2.2 drop'
+"""
+"""A blackhole route would cut only DRBD, because the cluster link is bound to its interface."""
 SHOP = """
 mkdir /var/lib/shop
 printf '[Service]\\nExecStart=/bin/sh -c "exec >>/var/lib/shop/starts; hostname; exec sleep infinity"\\n' \\
@@ -142,11 +148,11 @@ def cut_power(site: EmulatedSite) -> None:
 def split(site: EmulatedSite) -> str:
     """Separate the nodes while the client can reach both. Return the survivor."""
     before, boots = len(site.power.done), {name: site[name].boots for name in site.names}
-    site.do("ip route add blackhole 192.0.2.2", "node1")
+    site.do(SPLIT, "node1")
     site.wait("a node is fenced", lambda: site.power.done[before:], "node1")
     ((_, lost),) = site.power.done[before:]
     (survivor,) = set(site.names) - {lost}
-    site.do("ip route flush type blackhole", survivor)
+    site.do("nft flush ruleset", survivor)
     has_all_mail(site, survivor)
     site[lost].wait_boot(boots[lost] + 1)
     is_replicated(site, survivor)
