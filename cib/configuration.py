@@ -252,6 +252,13 @@ def node_number(text: str) -> int:
     return int(text) if text.isascii() and text.isdigit() and len(text) <= 10 and int(text) < 2**32 - 1 else 0
 
 
+_WITHOUT_SERVER = frozenset({
+    "Delay", "Dummy", "IPaddr", "IPaddr2", "IPsrcaddr", "IPv6addr", "MailTo", "Route", "SendArp", "Stateful", "ipvs",
+    "portblock", "routing", "track", "vmac",
+})  # fmt: skip
+"""The OCF agents that run no server. Neither does any agent of the provider `pacemaker`."""
+
+
 class ConfiguredResource(msgspec.Struct, frozen=True):
     """A primitive resource, with the values from its template merged in."""
 
@@ -263,6 +270,13 @@ class ConfiguredResource(msgspec.Struct, frozen=True):
     meta: dict[str, str]
     container: str
     """The id of the parent group, clone or bundle. Empty for a top-level primitive."""
+
+    @property
+    def runs_a_server(self) -> bool:
+        """Whether the resource may depend on a node's files and data, unlike an address or a fence device."""
+        if self.standard == "ocf":
+            return self.provider != "pacemaker" and self.type not in _WITHOUT_SERVER
+        return self.standard != "stonith"
 
 
 def resources(document: Document) -> tuple[ConfiguredResource, ...]:

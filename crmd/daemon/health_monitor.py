@@ -15,7 +15,7 @@ from contextlib import suppress
 import msgspec
 
 from cib.catalogue.effective_options import EffectiveOptions
-from cib.configuration import ConfiguredResource, cluster_options, resources
+from cib.configuration import cluster_options, resources
 from cib.document import Document
 from cib.typed_views.status_view import node_states, remote_states
 from crmd.alerts.events import AlertEvent
@@ -38,11 +38,6 @@ BUSY_MAX_S = 30.0
 """How long a run waits for a transition to end, so that it does not slow down a failover."""
 TIMEOUT_S = 180.0
 POLL_S = 2.0
-_WITHOUT_SERVER = frozenset({
-    "Delay", "Dummy", "IPaddr", "IPaddr2", "IPsrcaddr", "IPv6addr", "MailTo", "Route", "SendArp", "Stateful", "ipvs",
-    "portblock", "routing", "track", "vmac",
-})  # fmt: skip
-"""The OCF agents that run no server. Neither does any agent of the provider `pacemaker`."""
 
 
 async def _run_check(with_problems: bool) -> tuple[bytes, str]:
@@ -50,17 +45,11 @@ async def _run_check(with_problems: bool) -> tuple[bytes, str]:
     return await run_job([*child_command(entry_points.HEALTH_CHECK), *options], b"", TIMEOUT_S)
 
 
-def _runs_a_server(resource: ConfiguredResource) -> bool:
-    if resource.standard == "ocf":
-        return resource.provider != "pacemaker" and resource.type not in _WITHOUT_SERVER
-    return resource.standard != "stonith"
-
-
 def _has_movable_server(document: Document) -> bool:
     """Return whether a server fails over between nodes, so that the nodes' readiness can affect its placement."""
     paths = ("configuration/resources/primitive", "configuration/resources/group/primitive")
     movable = {each.get("id") for path in paths for each in document.root.iterfind(path)}
-    return any(each.id in movable and _runs_a_server(each) for each in resources(document))
+    return any(each.id in movable and each.runs_a_server for each in resources(document))
 
 
 def _joined_nodes(document: Document) -> set[tuple[str, int]]:

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from msgspec import Struct
 
 from cib.checking.ordering_loops import started_before
-from cib.configuration import cluster_options, fencing_devices
+from cib.configuration import cluster_options, fencing_devices, resources
 from cib.document import Document
 from cib.tree.xml import Element, without_status
 from cib.typed_views.claims import claims
@@ -134,13 +134,10 @@ def check_postponed_stops(left: Collection[str], change: WorkingCopy) -> list[Re
 
     `left` are the removed resources that the commit leaves running, as in maintenance. Their orderings are lost.
     """
-    old = configuration_in(change.base)
-    resources, constraints = old.find("resources"), old.find("constraints")
-    if resources is None or constraints is None or not cluster_options(change.document).stop_removed_resources:
+    if not cluster_options(change.document).stop_removed_resources:
         return []
-    remaining = active_among(change.base, sorted(resource_ids(old) & resource_ids(change.root)))
-    orderings = started_before(resources, constraints, old.find("tags"), set(remaining))
-    dependents = {name: dependent for name, dependent in sorted(orderings) if name in left}
+    remaining = resource_ids(configuration_in(change.base)) & resource_ids(change.root)
+    dependents = _dependents(change, left, active_among(change.base, sorted(remaining)))
     return [
         Report(
             POSTPONED_STOP,
@@ -152,6 +149,48 @@ def check_postponed_stops(left: Collection[str], change: WorkingCopy) -> list[Re
         )
         for name, dependent in dependents.items()
     ]
+
+
+def check_removed_filesystems(change: WorkingCopy) -> list[Report]:
+    """Return an error for each removed filesystem whose server would start on the directory below the mount point.
+
+    That directory is empty, or has the outdated original of a copy on DRBD.
+    """
+    before, after = resources(Document(change.base)), resources(change.document)
+    kept = {each.id for each in after}
+    mounted = {each.parameters.get("directory") for each in after if each.type == "Filesystem"}
+    removed = {
+        each.id: directory
+        for each in before
+        if each.type == "Filesystem" and each.id not in kept
+        if (directory := each.parameters.get("directory")) and directory not in mounted
+    }
+    if not removed:
+        return []
+    views = (each for top in read_status(change.document).resources for each in top.primitives())
+    enabled = {base_name(each.id) for each in views if each.target_role != "Stopped"}
+    servers = enabled & {each.id for each in before if each.runs_a_server and each.type != "Filesystem"}
+    return [
+        Report(
+            "removal.filesystem-in-use",
+            "error",
+            f"{server} would start without its data, on the node's own {removed[name]}. "
+            f"Stop {server} first, and copy the data before you start it again",
+            "primitive",
+            name,
+        )
+        for name, server in _dependents(change, removed, servers).items()
+    ]
+
+
+def _dependents(change: WorkingCopy, names: Collection[str], candidates: Collection[str]) -> dict[str, str]:
+    """Map each of `names` to one of the candidates that starts after it in the old configuration, if there is one."""
+    old = configuration_in(change.base)
+    section, constraints = old.find("resources"), old.find("constraints")
+    if section is None or constraints is None:
+        return {}
+    orderings = started_before(section, constraints, old.find("tags"), set(candidates))
+    return {name: dependent for name, dependent in sorted(orderings) if name in names}
 
 
 def describe_removed(names: list[str]) -> str:

@@ -103,6 +103,8 @@ class Review:
         is_cluster = self._backend.live or self._checks.as_live or self._checks.agent_source is not None
         if is_cluster and self._left_running:
             found += removals.check_postponed_stops(self._left_running, self.change)
+        if is_cluster and may_remove_instances(self.change.base, self.change.cib):
+            found += removals.check_removed_filesystems(self.change)
         return found
 
     @property

@@ -272,3 +272,29 @@ def test_a_removal_in_maintenance_is_rejected_only_if_a_running_resource_depends
     assert "would later stop it while server depends on it" in ran.err
     assert "storage" in cluster.resources()
     assert not run(cluster.path, "configure rename server app", force=True, backend=cluster).failed
+
+
+@pytest.mark.parametrize(
+    ("preparation", "removal", "is_rejected"),
+    [
+        ("resource stop disk", "delete disk", True),
+        ("resource start disk", "delete --force disk", True),
+        ("resource stop shop", "delete disk", False),
+        ("resource stop database", "delete --force disk", False),
+        ("resource stop disk", "delete disk database", False),
+        ("resource stop disk", "rename disk volume", False),
+    ],
+)
+def test_a_filesystem_is_not_removed_from_below_an_enabled_server(cluster, preparation, removal, is_rejected):
+    for line in (
+        "primitive disk Filesystem device=/dev/sdb1 directory=/srv/shop fstype=ext4",
+        "primitive address IPaddr2 ip=192.0.2.10",
+        "primitive database ocf:heartbeat:pgsql",
+        "group shop disk address database",
+    ):
+        cluster.other_client(f"configure {line}")
+    cluster.other_client(preparation)
+    cluster.wait_idle(0)
+    ran = run(cluster.path, f"configure {removal}", backend=cluster)
+    assert ("database would start without its data, on the node's own /srv/shop" in ran.err) == is_rejected
+    assert ("disk" in cluster.resources()) == is_rejected, ran.err
