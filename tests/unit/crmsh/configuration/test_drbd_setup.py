@@ -289,8 +289,6 @@ def test_drbdadm_accepts_the_resource_file(tmp_path, version, address):
     plan = DrbdPlan(request, SetupRecord("/dev/sdb1", "n2", 0, 7788, ""), addresses, False, 0)
     (file := tmp_path / "drbd.conf").write_text(drbd_setup.resource_file(replace(plan, is_drbd_9=version[0] == "9")))
     program = "drbdadm" if version[0] == "9" else "/usr/lib/drbd/drbdadm-84"
-    if shutil.which(program) is None:
-        pytest.skip(f"needs {program}")
     done = subprocess.run([program, "-c", file, "dump", "drbd0"], capture_output=True, text=True, check=False)
     assert "resource-and-stonith" in done.stdout, done.stderr
 

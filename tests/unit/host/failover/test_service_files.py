@@ -3,7 +3,6 @@
 import os
 import shutil
 import sqlite3
-import struct
 import tarfile
 from contextlib import closing
 from functools import partial
@@ -18,6 +17,7 @@ from host.health.service_files.examination import Examiner
 from host.health.service_files.items import Examined, Item, Question, State
 from host.health.service_files.listing import FileList
 from ipc.tool_error import Failure
+from tests.unit.crmsh.cluster.test_cluster_copy import ACCESS, acl
 
 NAMES, ADDRESSES = ["n1", "n2"], ["10.0.0.1", "10.0.0.2"]
 
@@ -103,12 +103,8 @@ def test_only_node_specific_files_are_skipped_and_skipped_directories_are_named(
 
 def test_an_acl_differs_although_the_mode_is_equal(app):
     (key := app / "key").touch(0o640)
-    entries = ((1, 6, -1), (2, 4, 4321), (4, 0, -1), (16, 4, -1), (32, 0, -1))
-    try:
-        os.setxattr(key, "system.posix_acl_access", b"\2\0\0\0" + b"".join(struct.pack("<HHi", *e) for e in entries))
-    except OSError:
-        pytest.skip("the temporary directory has no ACLs")
-    found = changes(Item("content", str(app)), lambda: os.removexattr(key, "system.posix_acl_access"))
+    os.setxattr(key, ACCESS, acl(4321))
+    found = changes(Item("content", str(app)), lambda: os.removexattr(key, ACCESS))
     assert found["key"].text.endswith("0640 with the ACL group::---,user:4321:r--")
 
 
