@@ -108,7 +108,7 @@ class _Destination(NamedTuple):
     path: str
     """The path on the node, after symbolic links."""
     kind: str
-    """What is there: d for a directory, f for a file, l for a link, s for a special file, and - for nothing."""
+    """The file type: d for a directory, f for a file, l for a link, s for a special file, and - if it is missing."""
 
 
 def backup_directory(label: str) -> str:

@@ -50,7 +50,7 @@ class Checked(Struct, frozen=True):
     outdated_ids: tuple[str, ...] = ()
     """The configuration objects that an earlier database with the same resource ID has left behind."""
     notes: tuple[str, ...] = ()
-    """What the checks have found or decided, without any need to act."""
+    """Informational messages, which require no action."""
     agents: dict[str, str] = {}
     """The unit that replaces an umbrella unit, by resource ID."""
     checked_addresses: dict[str, str] = {}

@@ -55,7 +55,7 @@ class UnitQuery(Struct, frozen=True):
 
 
 class UnitReport(Struct, frozen=True):
-    """What a node knows about a unit."""
+    """A node's report about a unit."""
 
     is_running: bool
     parts: list[str]

@@ -98,7 +98,7 @@ class CopiedFiles(Struct, frozen=True):
     source: str
     changes: list[FileDifference]
     remaining: list[FileDifference]
-    """The differences that a copy cannot end."""
+    """The differences that a copy cannot resolve."""
     backups: dict[str, str]
     """The archive with the replaced files on each node."""
 
@@ -151,7 +151,7 @@ def diff_files(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _advice(files: ResourceFiles, name: str, relevant: Sequence[tuple[str, Difference]]) -> Iterator[str]:
-    """Yield the ways to end the differences. None of them overwrites the only newer version of a file unawares."""
+    """Yield advice on resolving the differences. It never suggests overwriting the only newer version of a file."""
     copy = f"crm resource copy-files {shlex.quote(name)}"
     inherited = sorted({node for node, each in relevant if each.is_inherited})
     if files.unready and files.unready != files.source:
@@ -169,7 +169,7 @@ def _advice(files: ResourceFiles, name: str, relevant: Sequence[tuple[str, Diffe
             yield _choose_source(name)
     if any(each.change != "not-checked" for _, each in relevant):
         yield f"If the differences are deliberate, run 'crm resource accept-differences {shlex.quote(name)}'"
-    yield f"To ignore a path for good, add it to the meta attribute exclude-files of {name}"
+    yield f"To ignore a path permanently, add it to the meta attribute exclude-files of {name}"
 
 
 def accept_resource_differences(session: ShellSession, arguments: list[str]) -> None:

@@ -59,7 +59,7 @@ def _files(directory: str, ignored: tuple[str, ...]) -> Iterator[tuple[str, os.s
 
 @dataclass(frozen=True)
 class DataDeclaration:
-    """What the configuration says about a primitive's data."""
+    """The configured declarations of a primitive's data."""
 
     shared: Collection[str] = ()
     """The directories that cluster resources mount."""

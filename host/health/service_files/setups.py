@@ -15,7 +15,7 @@ from host.health.service_files.path_rules import is_excluded
 
 
 class Setups(Struct, frozen=True):
-    """What the nodes have reported about the listed items and about themselves."""
+    """The nodes' reports about the listed items and about their machines."""
 
     files: NodeStates = {}
     machines: Mapping[str, Machine] = {}
@@ -23,7 +23,7 @@ class Setups(Struct, frozen=True):
     references: Mapping[str, str] = {}
     """For each primitive whose active node was not ready for it, a node that was, or "" if none is online."""
     starts: Mapping[tuple[str, str], int] = {}
-    """The time of each primitive's last start on each node. It is queried only if some file is newer on a node."""
+    """The time of each primitive's last start on each node. It is empty if all nodes are equal and ready."""
 
     def differences(
         self,
