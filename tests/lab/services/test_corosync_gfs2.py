@@ -52,7 +52,6 @@ def set_up(site: EmulatedSite) -> None:
     site.wait_online(on="node1")
     site.everywhere("cd /etc/systemd/system; rm sys-kernel-config.mount modprobe@*; systemctl daemon-reload")  # masks
     site.everywhere("SYSTEMCTL_SKIP_SYSV=1 systemctl enable --now dlm")  # As the package leaves it.
-    site.everywhere(block("cluster-filesystems.md", "## Setting up GFS2"))
     name = site.transcript("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
     making = block("cluster-filesystems.md", "Create the filesystem")
     site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
