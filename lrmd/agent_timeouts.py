@@ -108,6 +108,19 @@ class ProcessRuns:
         run.phase = KillPhase.KILLED
         return [SignalGroup(run_id, SIGKILL), SetTimer(_name(run_id), Milliseconds(now + self._stuck_ms))]
 
+    def renew_monitor_timeout(self, name: str, now: Milliseconds) -> SetTimer | None:
+        """Restart a resource monitor's timeout while DLM grants no locks. Return None for any other run.
+
+        Access to a cluster filesystem blocks until the lost node is fenced. A timeout would get this healthy node
+        fenced too. The monitor of the DLM daemon keeps its timeout, because a hung daemon prevents the recovery.
+        """
+        run = self._runs.get(int(name.removeprefix(_TIMER)))
+        if run is None or run.timed_out or not run.operation.resource:
+            return None
+        if run.operation.action != "monitor" or run.operation.agent.type == "controld":
+            return None
+        return self._watch(run.run_id, run.operation, now, now)
+
     def timer(self, name: str, now: Milliseconds) -> tuple[ProcessRun | None, list[Effect]]:
         """Handle the timer of an agent that has timed out, by sending it SIGTERM first and SIGKILL the next time.
 

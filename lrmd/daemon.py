@@ -21,6 +21,7 @@ from ipc.log.rotation import reopen_output
 from ipc.log.syslog import FACILITY_VARIABLE, SystemLog
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
 from ipc.system.boot_clock import boot_clock
+from ipc.system.dlm import is_locking_suspended
 from ipc.system.node_name import local_node_name
 from ipc.system.reboot import WATCHDOG_VARIABLE, reboot_machine
 from ipc.system.waiting import wait_for
@@ -36,7 +37,7 @@ from lrmd.agent_metadata import NEED_TRAITS, RELOAD
 from lrmd.agent_path import installed_commands, provide_commands
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, ProcessEnd, signal_group
 from lrmd.agent_queries import FIRST_QUERY_ID, ToolQueries, ToolRun
-from lrmd.agent_timeouts import DEFAULT_TIMEOUT_MS
+from lrmd.agent_timeouts import DEFAULT_TIMEOUT_MS, is_run_timer
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.client_connections import ExecutorClients
 from lrmd.containers.manager import TOOL_RUNS, HostedContainers, metadata_key
@@ -65,6 +66,7 @@ from lrmd.events import (
     SupervisorConnected,
     SupervisorGone,
     TargetLost,
+    TimerFiredWithoutLocks,
     ToSupervisor,
     ViewChanged,
     WatchTargets,
@@ -587,7 +589,8 @@ class ExecutorDaemon:
             self._set_timer(effect)  # the loop's clock rounds down
             return
         self._timers.pop(effect.name, None)
-        self._handle(TimerFired(effect.name))
+        lacks_locks = is_run_timer(effect.name) and is_locking_suspended()
+        self._handle(TimerFiredWithoutLocks(effect.name) if lacks_locks else TimerFired(effect.name))
 
     def _cancel_timer(self, name: str) -> None:
         if (timer := self._timers.pop(name, None)) is not None:

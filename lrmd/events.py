@@ -217,6 +217,12 @@ class TargetLost(msgspec.Struct, frozen=True, tag=True):
     """Whether another result waits for the resource's monitor, which must then run regardless of settings."""
 
 
+class TimerFiredWithoutLocks(msgspec.Struct, frozen=True, tag=True):
+    """Event: the timer of an agent run has expired while DLM's locking is suspended. It replaces `TimerFired`."""
+
+    name: str
+
+
 Event = (
     Recovered
     | LeftoverGone
@@ -232,6 +238,7 @@ Event = (
     | AgentsFound
     | TargetLost
     | TimerFired
+    | TimerFiredWithoutLocks
 )
 
 # effects

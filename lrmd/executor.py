@@ -41,6 +41,7 @@ from lrmd.events import (
     SupervisorConnected,
     SupervisorGone,
     TargetLost,
+    TimerFiredWithoutLocks,
     ToSupervisor,
     UnfinishedOperation,
     ViewChanged,
@@ -131,6 +132,11 @@ class Executor:
                 self._run_ended(event)
             case TimerFired():
                 self._timer(event.name)
+            case TimerFiredWithoutLocks():
+                if renewed := self._runs.renew_monitor_timeout(event.name, now):
+                    self._out.append(renewed)
+                else:
+                    self._timer(event.name)
             case CrmdMessage():
                 self._message(event.message)
             case CrmdConnected():

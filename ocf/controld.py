@@ -12,6 +12,7 @@ import sys
 import time
 from pathlib import Path
 
+from ipc.system.dlm import LOCKSPACES
 from ipc.system.waiting import wait_for
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
@@ -22,7 +23,6 @@ from ocf.lib.run_program import SYSTEM_PATH, run
 from ocf.processes import Process
 
 CONFIGURATION = Path("/sys/kernel/config")
-LOCKSPACES = Path("/sys/kernel/dlm")
 _TIMEOUT_FRACTION = 0.9
 """The fraction of an action's timeout that is spent waiting. The rest is reserved for reporting a failure."""
 _NO = ("false", "no", "off", "n", "0")

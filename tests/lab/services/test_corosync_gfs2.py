@@ -72,12 +72,15 @@ def lose(site: EmulatedSite, lost: str, survivor: str) -> None:
     taken = site[survivor].directory.with_name("taken")
     site.do("setsid sh -c 'echo second >>/srv/data/its && touch /lab/taken' >/dev/null 2>&1 &", survivor)
     time.sleep(HELD_BACK_S)
+    assert site.do("cat /sys/kernel/dlm/data/recover_status", survivor) == "0\n"
     assert not taken.exists(), "it is not written before the fencing"
     site.power.holds_back = False
     site.wait("it is written after the fencing", taken.exists, survivor)
     assert site.do("cat /srv/data/its", survivor) == "first\nsecond\n"
     goes_on_writing(site, survivor)
     assert "fence status" in site.transcript("dlm_tool dump", survivor)
+    assert site.do("cat /sys/kernel/dlm/data/recover_status", survivor) != "0\n"
+    assert "Failed" not in site.transcript("crm_mon -1rf", survivor), "no monitor timed out during the wait"
 
 
 def test_writes_block_until_hung_node_is_fenced_and_none_is_lost() -> None:

@@ -4,7 +4,8 @@ import msgspec
 import pytest
 
 from ipc.log.record import Note
-from lrmd.events import AgentNotRun, AgentsFound, CrmdConnected, CrmdGone, FindAgents
+from lrmd.agent_timeouts import is_run_timer
+from lrmd.events import AgentNotRun, AgentsFound, CrmdConnected, CrmdGone, FindAgents, TimerFiredWithoutLocks
 from lrmd.messages import (
     Accepted,
     Acknowledge,
@@ -483,3 +484,26 @@ def test_machine_pause_does_not_consume_the_agent_timeout():
     assert node.signals == []
     node.advance(node.now + 2_000)
     assert [signal for _, signal in node.signals] == [15]
+
+
+@pytest.mark.parametrize(
+    ("action", "kind", "waits"),
+    [
+        ("monitor", "Filesystem", True),
+        ("monitor", "apache", True),
+        ("monitor", "controld", False),
+        ("stop", "a", False),
+    ],
+)
+def test_a_monitor_does_not_time_out_while_dlm_waits_for_a_fencing(action, kind, waits):
+    node = Node.ready()
+    node.order(operation("data", action, timeout_ms=10_000, agent=AgentName("ocf", "heartbeat", kind)))
+    for _ in range(30):
+        (name,) = filter(is_run_timer, node.timers)
+        node.now = node.timers.pop(name)
+        node.give(TimerFiredWithoutLocks(name))
+        if node.signals:
+            break
+    assert (node.signals == []) == waits
+    node.advance(node.now + 10_000)
+    assert node.signals[0][1] == 15
