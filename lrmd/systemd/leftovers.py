@@ -35,7 +35,9 @@ class Terminator:
     def __init__(self, timeout_s: float) -> None:
         # A failed stop fences the node, which would kill these processes together with all others. Until shortly before
         # that, they may save their data.
-        self._kill_at = time.monotonic() + timeout_s - min(MARGIN_S, timeout_s / 3)
+        self.margin_from = time.monotonic() + timeout_s - min(MARGIN_S, timeout_s / 3)
+        """The start of the last part of the timeout, which is reserved for killing the processes."""
+        self._kill_at = self.margin_from
         self._terminated: set[int] = set()
         self._io_counters: list[str] = []
         self._last_io = time.monotonic()

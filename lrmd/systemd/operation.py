@@ -6,12 +6,13 @@ state that it was waiting on. The systemd job continues until the following stop
 """
 
 import contextlib
+import math
 import os
 import shlex
 import signal
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn
@@ -52,6 +53,8 @@ _CHECK_AGAIN_S = 0.1
 """The delay between checks while a started unit does not answer yet."""
 _PROCESSES_AGAIN_S = 0.1
 """The delay between searches for a stopping resource's processes, whose exit causes no signal from systemd."""
+_MOMENT_S = 0.5
+"""The time for optional work that begins in the last part of a stop's timeout."""
 _PID_FILE_S = 5.0
 """How long a script may report "stopped" for a started unit that has no process."""
 _NOT_BY_US = "the unit was started manually or by another unit"
@@ -60,6 +63,10 @@ _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 class _TimedOut(BaseException):
     """Raised on SIGTERM, which the executor sends when the operation times out."""
+
+
+class _Abandoned(BaseException):
+    """Raised on SIGALRM, to interrupt optional work."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -358,13 +365,14 @@ class _Operation:
         # Meanwhile, a socket may have accepted a connection, or the other user of a shared unit may have stopped.
         while self._add_members(systemd, members := self._service(systemd).members):
             self._stop_members(systemd, members, released)
-        units = list(self._stopping)
-        for unit, state in self._states(systemd, units).items():
-            if state.was_killed:  # systemd can then unload the unit, which saves two reloads in a recovery.
-                with contextlib.suppress(SystemdRefusal):
-                    systemd.reset_failed(unit)
-        # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
-        _reload_if_needed(systemd, released)
+        # The units have stopped. A slow reload must not fail the operation, which would get the node fenced.
+        with _abandoned_at(self._terminator.margin_from):
+            for unit, state in self._states(systemd, list(self._stopping)).items():
+                if state.was_killed:  # systemd can then unload the unit, which saves two reloads in a recovery.
+                    with contextlib.suppress(SystemdRefusal):
+                        systemd.reset_failed(unit)
+            # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
+            _reload_if_needed(systemd, released)
         if service.ask_script(UnitState("inactive")) is ScriptStatus.RUNS:  # It runs outside its unit.
             self.waits_for = f"the unit has stopped, but `{service.script} status` reports that the service is running"
             if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
@@ -498,6 +506,23 @@ def _reload_if_needed(systemd: Systemd, units: Sequence[str]) -> None:
         with drop_in.reload_lock(), contextlib.suppress(SystemdRefusal):
             if not all(_is_up_to_date(systemd, unit) for unit in units):
                 systemd.reload()
+
+
+@contextlib.contextmanager
+def _abandoned_at(deadline: float) -> Iterator[None]:
+    """Leave the block at a monotonic time. If that time has passed, the block gets only a moment."""
+
+    def abandon(_number: int, _frame: object) -> NoReturn:
+        raise _Abandoned
+
+    signal.signal(signal.SIGALRM, abandon)
+    with contextlib.suppress(_Abandoned):
+        try:
+            if deadline < math.inf:
+                signal.setitimer(signal.ITIMER_REAL, max(deadline - time.monotonic(), _MOMENT_S))
+            yield
+        finally:
+            signal.setitimer(signal.ITIMER_REAL, 0)
 
 
 def _is_up_to_date(systemd: Systemd, unit: str) -> bool:

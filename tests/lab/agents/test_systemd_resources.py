@@ -47,6 +47,8 @@ UNITS = {
     "frozen.service": "[Service]\nSendSIGKILL=no\nTimeoutStopSec=1h\nRuntimeDirectory=frozen\n"
     "ExecStart=/bin/sh -c 'trap \"\" TERM; touch /run/frozen/up; exec sleep infinity'\n",
     **dict.fromkeys(("shop.target", "blog.target"), "[Unit]\nWants=cache.service time-sync.target\n"),
+    "held.service": "[Service]\nExecStart=/bin/sleep infinity\n",
+    "sysinit.target.d/held.conf": "[Unit]\nBefore=held.service\n",  # The reference keeps the stopped unit loaded.
     "cache.service": "[Service]\nExecStart=/bin/sleep infinity\n",
     "orders.service": "[Unit]\nWants=cache.service\n[Service]\nExecStart=/bin/sleep infinity\n",
     "upheld.target": "[Unit]\nUpholds=unclean.service\n",
@@ -210,6 +212,18 @@ def test_a_frozen_server_is_killed_long_before_its_stop_timeout(machine: Machine
     wait_for("it is restarted", lambda: first not in pids(machine, "frozen") and is_active(machine, "frozen"))
     sh(machine, "crm_resource --wait; crm resource meta frozen set target-role Stopped; systemctl kill -s KILL frozen")
     sh(machine, "crm_resource --wait; crm -w resource cleanup frozen")
+
+
+def test_a_slow_reload_does_not_fail_a_finished_stop(machine: Machine) -> None:
+    sh(machine, "crm -w configure primitive held systemd:held op stop timeout=12s")
+    lock = "flock /run/systemd/system sh -c 'touch /run/locked; exec sleep infinity'"
+    sh(machine, f"systemd-run --unit=reloading {lock}; until [ -e /run/locked ]; do sleep 0.1; done")
+    try:
+        sh(machine, "crm -w resource stop held")
+    finally:
+        sh(machine, "systemctl stop reloading")
+    assert "50-pacemaker.conf" in sh(machine, "systemctl show --property=DropInPaths held"), "a reload was needed"
+    assert (is_active(machine, "held"), "Failed" in status(machine)) == (False, False)
 
 
 def test_a_shared_unit_stops_with_its_last_user(machine: Machine) -> None:
