@@ -7,6 +7,7 @@ other sender can impersonate systemd.
 import contextlib
 from collections import deque
 from collections.abc import Iterable, Iterator
+from functools import cached_property
 from typing import Any, cast
 
 from jeepney import DBusAddress, DBusErrorResponse, MatchRule, Message, Properties, message_bus, new_method_call
@@ -133,8 +134,9 @@ class Systemd:
         kill_mode, sends_sigkill = (self._get(path, _SERVICE, name) for name in ("KillMode", "SendSIGKILL"))
         return kill_mode in ("process", "none") or not sends_sigkill
 
+    @cached_property
     def root_cgroup(self) -> str:
-        """Return the cgroup below which systemd keeps its units. It is empty except in some containers."""
+        """The cgroup below which systemd keeps its units. It is empty except in some containers."""
         return str(self._get(_MANAGER.object_path, f"{_NAME}.Manager", "ControlGroup"))
 
     def main_pid(self, path: str, unit: str) -> int:

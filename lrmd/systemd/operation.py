@@ -196,13 +196,13 @@ class _Operation:
         templates = tuple(each for each in members.templates if not keeps_processes(f"{each}.service", self._keep))
         if not templates:
             return []
-        with_cgroup = (unit for unit in Cgroups(systemd.root_cgroup()).units if unit.startswith(templates))
+        with_cgroup = (unit for unit in Cgroups(systemd.root_cgroup).units if unit.startswith(templates))
         found = {*with_cgroup, *(unit for each in templates for unit in systemd.instances(each))}
         return sorted(unit for unit in found if unit.endswith(".service") and not drop_in.is_there(unit))
 
     def _processes(self, systemd: Systemd, units: Iterable[str]) -> dict[str, list[int]]:
         """Return the pids of each unit that has processes, unless it may keep them."""
-        cgroups = Cgroups(systemd.root_cgroup())
+        cgroups = Cgroups(systemd.root_cgroup)
         return {
             unit: pids for unit in units if not keeps_processes(unit, self._keep) and (pids := cgroups.processes(unit))
         }
@@ -399,8 +399,9 @@ class _Operation:
             if not left and not processes:
                 return
             if not left:
-                self.waits_for = f"the unit has stopped, but {_describe_processes(processes)}"
-            elif systemd.is_being_changed(drop_in.BEFORE):
+                self._end_leftovers(systemd, units, idle_limit_s)
+                continue
+            if systemd.is_being_changed(drop_in.BEFORE):
                 _reload_if_needed(systemd, released)
             long_ago = time.monotonic() - _STOP_AGAIN_S
             due = [
@@ -415,6 +416,18 @@ class _Operation:
             self._terminator.advance([pid for pids in processes.values() for pid in pids], abandoned, idle_limit_s)
             if not due:
                 systemd.wait(_PROCESSES_AGAIN_S)
+
+    def _end_leftovers(self, systemd: Systemd, units: Sequence[str], idle_limit_s: float) -> None:
+        """Signal the processes of stopped units until they are gone, or until the units' states are due for a check.
+
+        This makes no requests to systemd, which many concurrent stops would overload.
+        """
+        until = time.monotonic() + _STOP_AGAIN_S
+        while time.monotonic() < until and (processes := self._processes(systemd, units)):
+            self.waits_for = f"the unit has stopped, but {_describe_processes(processes)}"
+            pids = [pid for each in processes.values() for pid in each]
+            self._terminator.advance(pids, pids, idle_limit_s)
+            time.sleep(_PROCESSES_AGAIN_S)
 
     def _state(self, systemd: Systemd, service: _Service) -> UnitState:
         state = systemd.state(service.path, service.unit)
