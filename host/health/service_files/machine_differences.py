@@ -75,7 +75,9 @@ def _describe(aspect: str, name: str, wanted: str | None, found: str | None, sou
         case "unit" if wanted == UP and found is None:
             return f"{name} is inactive, but active on {source}"
         case "file":
-            return f"{name} differs" if wanted and found else f"{name} is {'missing' if wanted else 'in effect'}"
+            return (
+                f"{name} differs" if wanted and found else f"{name} is {'missing or empty' if wanted else 'in effect'}"
+            )
         case "setting" if wanted and found:
             return f"{name} is {found}, but {wanted} on {source}"
     return ""

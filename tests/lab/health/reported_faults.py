@@ -218,7 +218,7 @@ FAULTS = [
         "olhoneles/olhoneles/issues/16",
         "sed -i /^pt_BR/d /etc/locale.gen; localedef --delete-from-archive pt_BR.utf8",
         "locale",
-        "localedef -i pt_BR -f UTF-8 pt_BR.UTF-8",
+        "echo 'pt_BR.UTF-8 UTF-8' >>/etc/locale.gen; localedef -i pt_BR -f UTF-8 pt_BR.UTF-8",
     ),
     Fault("py", "Linbreux/wikmd/pull/63", f"mv {_MODULE}/applib.py /root", "applib", f"cp /root/applib.py {_MODULE}"),
     Fault("py", "profullstack/media-streamer/pull/98", _OLD_DROP_IN, "app.service.d|app-old"),
