@@ -52,7 +52,7 @@ def test_a_new_database_is_set_up_and_operated() -> None:
         site.says("crm cluster health", "lowered for role shop", "maintenance_work_mem (9MB on node1, the default on")
         site.do("crm resource param db merge settings 'lock_timeout=1h'")
         site.says("crm cluster health", "restart pending", "OK           db is replicated")
-        assert "other settings" not in site.ask("crm cluster health")
+        assert "max_connections (" not in site.ask("crm cluster health"), "a pending restart is no difference"
         site.do(block("postgresql.md", "of the primary, switch over:"))
         wait_in_sync(site, "node2")
         for node in site.names:
