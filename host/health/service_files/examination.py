@@ -17,6 +17,7 @@ from itertools import islice
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from host.health.service_files import packages
 from host.health.service_files.items import (
@@ -145,23 +146,28 @@ class Examiner:
         return Examined(states, skipped=sorted(os.fsencode(each) for each in skipped if "__pycache__" not in each))
 
     def _file_state(self, path: str, status: os.stat_result) -> State:
-        modified = int(status.st_mtime) if self._question.with_times else 0
+        state = self._content_state(path, status)
+        if not self._question.with_times:
+            return state
+        return replace(state, modified=int(status.st_mtime), changed=int(status.st_ctime))
+
+    def _content_state(self, path: str, status: os.stat_result) -> State:
         if stat.S_ISLNK(status.st_mode):
-            return State(LINK + os.fsencode(os.readlink(path)).decode(errors="backslashreplace"), modified=modified)
+            return State(LINK + os.fsencode(os.readlink(path)).decode(errors="backslashreplace"))
         access = access_of(path, status)
         if not stat.S_ISREG(status.st_mode):
-            return State(DIRECTORY if stat.S_ISDIR(status.st_mode) else "special file", access, modified=modified)
+            return State(DIRECTORY if stat.S_ISDIR(status.st_mode) else "special file", access)
         with open(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb") as file:
             if status.st_size > _TEXT_BYTES_MAX:
-                return State(hashlib.file_digest(file, "sha256").hexdigest()[:16], access, modified=modified)
+                return State(hashlib.file_digest(file, "sha256").hexdigest()[:16], access)
             content = file.read(_TEXT_BYTES_MAX)
         if b"\0" in content:
-            return State(_digest(content), access, modified=modified, effective=_compiled_from(path, status))
+            return State(_digest(content), access, effective=_compiled_from(path, status))
         identities = tuple(each.decode() for each in self._identity.findall(content)[:_IDENTITIES_MAX])
         anonymous = self._identity.sub(b"\0", content) if identities else content
         neutral = _digest(anonymous) if identities else ""
         effective = _digest(_COMMENT_LINE.sub(b"", anonymous)) if is_configuration(path) else ""
-        return State(_digest(content), access, neutral, identities, modified, effective)
+        return State(_digest(content), access, neutral, identities, effective=effective)
 
     @cached_property
     def _versions(self) -> dict[str, str]:

@@ -69,6 +69,8 @@ class State(Struct, frozen=True, array_like=True):
     """The modification time, if it was requested."""
     effective: str = ""
     """For a configuration file, a digest like `neutral` without comments. For a table, `BINARY` and its source."""
+    changed: int = 0
+    """The ctime, if times were requested. Unlike the modification time, it shows a rename or a restore."""
 
 
 class Examined(Struct, frozen=True):

@@ -59,6 +59,8 @@ class Setups(Struct, frozen=True):
         took_over_at = self.starts.get((resource, active), 0)
         if (resource, node) not in self.starts or not 0 < difference.modified <= took_over_at:
             return difference
+        if self.files[node][difference.item].states[os.fsencode(difference.name)].changed > took_over_at:
+            return difference  # An old file was renamed or restored on the passive node since.
         # If both nodes have changed the file, the active node's version is newer, but lacks the other node's change.
         equal_at = max(self.starts[resource, node], self.machines.get(node, Machine()).equal_at.get(resource, 0))
         if not difference.is_newer and difference.modified <= equal_at:

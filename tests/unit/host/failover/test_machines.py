@@ -131,6 +131,13 @@ def test_a_change_from_before_the_failover_counts_against_the_active_node(modifi
     ) is is_inherited
 
 
+@pytest.mark.parametrize(("changed", "is_inherited"), [(200, True), (400, False)])
+def test_an_old_file_that_was_put_on_the_passive_node_later_does_not_count(changed, is_inherited):
+    passive = {TREE: Examined({b"/etc/web/users": State("b", modified=200, changed=changed)})}
+    setups = Setups({"n1": users_file("a", 100), "n2": passive}, starts={("web", "n1"): 300, ("web", "n2"): 10})
+    assert ("uncopied change" in assess(SITE, {"n1": facts(web=USES)}, setups=setups)[1]) is is_inherited
+
+
 def test_an_unready_active_node_is_not_the_reference():
     setups = Setups({"n1": users_file("a", 0), "n2": users_file("b", 0)}, references={"web": "n2"})
     result, lines = assess(SITE, {"n1": facts(web=USES), "n2": facts(web=USES)}, setups=setups)
