@@ -115,9 +115,9 @@ class Fault(NamedTuple):
 _POOL = "/etc/php/8.2/fpm/pool.d/www.conf; systemctl restart php8.2-fpm"
 _MODULE = "/usr/local/lib/python3.11/dist-packages"
 _OTHER_SERVER = "systemd-run -u other python3 -m http.server 80; until ss -ltn | grep ':80 '; do sleep .3; done"
-_OLD_DROP_IN = r"""mkdir /etc/systemd/system/app.service.d; cd /etc/systemd/system/app.service.d
+_OLD_DROP_IN = r"""mkdir -p /etc/systemd/system/app.service.d; cd /etc/systemd/system/app.service.d
 printf '[Service]\nExecStart=\nExecStart=/opt/app-old/venv/bin/python /opt/app-old/app.py\n' >override.conf"""
-_LOW_LIMIT = r"""mkdir /etc/systemd/system/haproxy.service.d; cd /etc/systemd/system/haproxy.service.d
+_LOW_LIMIT = r"""mkdir -p /etc/systemd/system/haproxy.service.d; cd /etc/systemd/system/haproxy.service.d
 printf '[Service]\nLimitNOFILE=1024\nCapabilityBoundingSet=~CAP_SYS_RESOURCE\n' >limits.conf"""
 _NEW_UID = "id -u mysql >/root/uid; usermod -u 2999 mysql; chown -R mysql /run/mysqld /var/lib/mysql"
 

@@ -14,7 +14,7 @@ from tests.unit.host.failover.certificates import certificate_and_key
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),
-    pytest.mark.long(seconds=240, watches=("host/health/service_files/",)),
+    pytest.mark.long(seconds=600, watches=("host/health/service_files/",)),
 ]
 
 MONITOR = "op monitor interval=1h timeout=60s"
