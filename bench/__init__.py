@@ -10,6 +10,7 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `many`, `nodes`, `remote_nodes`: scaling with many resources, members and remote nodes
 - `console`, `console_memory`, `drill`: cost of the web console and of `crm cluster drill` (Pacekeeper only)
 - `previews`: CPU time and memory of `apply --check`, `--dry-run` and the commit review (Pacekeeper only)
+- `service_files`: comparing, copying and backing up a service's files, compared with rsync
 - `uptime`: growth of memory, descriptors and disk use over many transitions (Pacekeeper only)
 
 The comparison needs Debian's pacemaker, pacemaker-cli-utils, corosync and resource-agents packages, and is skipped
