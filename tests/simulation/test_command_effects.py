@@ -8,6 +8,7 @@ from unittest.mock import patch
 import pytest
 
 from crmd.messages import UpdateAttribute, WaitIdle
+from crmd.remote_messages import Inspected
 from crmsh.levels.framework.command_framework import ShellSession
 from lab.sweep import edits
 from lab.sweep.agents import service_of
@@ -160,7 +161,10 @@ def test_service_wizard_starts_on_the_first_node_without_failback(first, stickin
     succeeds(case, f"configure rsc_defaults resource-stickiness={stickiness}")
     if not stickiness:
         succeeds(case, "configure delete rsc-options")
-    with patch("manage.configuration.agents_check._check_agent", return_value=[]):
+    with (  # Simulated machines have no units.
+        patch("manage.configuration.agents_check._check_agent", return_value=[]),
+        patch("manage.wizards.service_checks.inspect_node", return_value=Inspected(0, b"{}")),
+    ):
         succeeds(case, f"script run service id=shop unit=shop virtual-ip:ip=192.0.2.10 node={first}", wait=True)
     assert nodes(case, "shop") == [first]
     succeeds(case, f"node standby {first}", wait=True)
