@@ -90,6 +90,10 @@ class DataDeclaration:
         mount = max(around, key=lambda each: len(each.directory), default=None)
         if mount is None:
             return False
+        # An agent may bind-mount a part of a cluster resource's filesystem, as nfsserver does on /var/lib/nfs.
+        shared = (each for each in self._mounts if each.directory in self.shared)
+        if any(each.filesystem == mount.filesystem and is_within(mount.root, each.root) for each in shared):
+            return True
         is_in_pool = mount.fstype == "zfs" and mount.source.partition("/")[0] in self.pools
         return is_network(mount.fstype) or mount.fstype in _CLUSTER_FILESYSTEMS or is_in_pool
 

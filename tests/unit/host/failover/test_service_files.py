@@ -17,6 +17,7 @@ from host.health.service_files.examination import Examiner
 from host.health.service_files.items import Examined, Item, Question, State
 from host.health.service_files.listing import FileList
 from ipc.tool_error import Failure
+from ocf.lib.mounts import parse_mountinfo
 from tests.unit.crmsh.cluster.test_cluster_copy import ACCESS, acl
 
 NAMES, ADDRESSES = ["n1", "n2"], ["10.0.0.1", "10.0.0.2"]
@@ -319,6 +320,16 @@ def test_a_packaged_directory_needs_a_declaration_once_it_has_data(tmp_path):
     (tmp_path / "temporary/dump").write_text("data")
     assert DataDeclaration().place_of(str(tmp_path), is_packaged=True) == "local"
     assert DataDeclaration([f"{tmp_path}/temporary"]).place_of(str(tmp_path), is_packaged=False) == "empty"
+
+
+@pytest.mark.parametrize(
+    ("shared", "bound", "place"),
+    [("8:17 /", "8:17 /nfsinfo", "shared"), ("8:17 /", "8:1 /nfsinfo", "local"), ("8:1 /a", "8:1 /b", "local")],
+)
+def test_a_bind_mount_from_a_cluster_filesystem_is_shared(monkeypatch, shared, bound, place):
+    table = f"2 1 {shared} /srv/nfs rw - ext4 /dev/disk rw\n3 1 {bound} /var/lib/nfs rw - ext4 /dev/disk rw\n"
+    monkeypatch.setattr(data_directories, "read_mounts", lambda: parse_mountinfo(table))
+    assert DataDeclaration(["/srv/nfs"]).place_of("/var/lib/nfs", is_packaged=False) == place
 
 
 def test_a_package_does_not_claim_the_directory_of_another_server(tmp_path, monkeypatch):
