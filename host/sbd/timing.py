@@ -1,4 +1,4 @@
-"""Keeps the SBD delays up to date in a cluster that `crm cluster init -s` has set up."""
+"""Keeps the SBD delays up to date in a cluster that `crm cluster init -s` or the `sbd` wizard has set up."""
 
 from __future__ import annotations
 
@@ -147,6 +147,17 @@ def enable(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> None:
     if all(has_automatic_timing(each.settings) for each in daemons if each.settings.get(TIMING)):
         _write_settings([each.node for each in daemons], {TIMING: "auto"})
         update(context)
+
+
+def enable_for_new_device(context: ProcedureContext) -> None:
+    """Make the timing automatic after a wizard has created the fence device, unless a node has its own start delay."""
+    try:
+        with exclusive(context, "the update of the SBD delays"):
+            daemons = sbd.query_sbd_daemons(known_nodes(context.backend))
+            if all(each.disks and not start_delay_of(each.settings, msgwait_s=1) for each in daemons):
+                enable(context, daemons)
+    except Failure as error:  # The wizard itself has succeeded.
+        context.warning(f"the SBD start delay was not set ({error.text}): run 'crm cluster health'")
 
 
 def disable(context: ProcedureContext, nodes: list[str]) -> None:

@@ -44,12 +44,14 @@ from manage.wizards.generated_secrets import generated_secrets
 
 if TYPE_CHECKING:
     from crmsh.levels.operation import cluster_health
+    from host.sbd import timing as sbd_timing
     from manage.wizards import drbd_checks, drbd_setup, preflight
     from manage.wizards.postgresql_checks import Checked
 else:
     drbd_checks = on_demand("manage.wizards.drbd_checks")
     drbd_setup = on_demand("manage.wizards.drbd_setup")
     preflight = on_demand("manage.wizards.preflight")
+    sbd_timing = on_demand("host.sbd.timing")
     cluster_health = on_demand("crmsh.levels.operation.cluster_health")
 
 _LONGEST_DIALOG = 5
@@ -149,6 +151,8 @@ def _commit(
 
     if plan is None or session.dry_run:
         commit(ask)
+        if filled.wizard.name == "sbd" and session.backend.live and not session.dry_run:
+            sbd_timing.enable_for_new_device(session)
         return
     review = review_pending(session, stores_secrets=True)
     if review.errors and not (force and review.can_be_forced):

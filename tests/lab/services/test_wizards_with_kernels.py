@@ -62,6 +62,7 @@ def follow(site: EmulatedSite, told: Page) -> None:
 def fence_through_a_disk(site: EmulatedSite) -> None:
     instead = {"/dev/disk/by-id/scsi-1234-part1": f"{DISK}sbd"}
     follow(site, page("sbd", instead=instead))
+    assert all(int(each) for each in site.everywhere(". /etc/default/sbd; echo $SBD_DELAY_START"))
     told = page("sbd", instead=instead)
     disk = {"/dev/disk/by-id/scsi-1-part1": f"{DISK}sbd"}
     manual = [
