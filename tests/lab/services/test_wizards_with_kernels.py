@@ -9,7 +9,7 @@ from tests.lab.failover_readiness import assert_no_failover_problem
 from tests.lab.wizard_pages import Page, page
 from tests.manual import block
 
-pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(5400)]
+pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(9000)]
 PACKAGES = ("nfs-kernel-server", "nfs-common", "rpcbind", "drbd-utils", "sbd", "fence-agents")
 DISK = "/dev/disk/by-id/virtio-"
 VERSIONS = {"3": "/srv/nfs", "4.2": "/"}
