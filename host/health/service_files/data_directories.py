@@ -39,6 +39,21 @@ def is_written(path: str, status: os.stat_result, tree: os.stat_result | None, u
     return False
 
 
+def bind_mounts_of(directories: Collection[str]) -> set[str]:
+    """Return the mount points that show a part of the filesystems on `directories`.
+
+    An agent may create such a mount, as nfsserver does on /var/lib/nfs. A passive node shows other content there.
+    """
+    mounts = read_mounts() if directories else []
+    return {
+        each.directory
+        for source in mounts
+        if source.directory in directories
+        for each in mounts
+        if each.filesystem == source.filesystem and is_within(each.root, source.root) and each.directory != "/"
+    }
+
+
 def was_modified(directory: str, since: float) -> bool:
     """Return whether a file in a directory was modified after the Unix time `since`."""
     return any(status.st_mtime >= since for _, status in _files(directory, ()))
@@ -90,10 +105,6 @@ class DataDeclaration:
         mount = max(around, key=lambda each: len(each.directory), default=None)
         if mount is None:
             return False
-        # An agent may bind-mount a part of a cluster resource's filesystem, as nfsserver does on /var/lib/nfs.
-        shared = (each for each in self._mounts if each.directory in self.shared)
-        if any(each.filesystem == mount.filesystem and is_within(mount.root, each.root) for each in shared):
-            return True
         is_in_pool = mount.fstype == "zfs" and mount.source.partition("/")[0] in self.pools
         return is_network(mount.fstype) or mount.fstype in _CLUSTER_FILESYSTEMS or is_in_pool
 

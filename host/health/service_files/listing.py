@@ -16,7 +16,7 @@ from itertools import islice
 from pathlib import Path, PurePath
 
 from host.health.service_files import packages
-from host.health.service_files.data_directories import DataDeclaration, is_written, was_modified
+from host.health.service_files.data_directories import DataDeclaration, bind_mounts_of, is_written, was_modified
 from host.health.service_files.examination import hosts_entries
 from host.health.service_files.items import FILES_MAX, Item
 from host.health.service_files.path_rules import (
@@ -68,7 +68,7 @@ class FileList:
     ) -> None:
         """Start with an empty list. `mount_points` are the directories that the cluster mounts during a failover."""
         self._network_mounts = list(network_mounts())
-        self._mount_points = mount_points
+        self._mount_points = {*mount_points, *bind_mounts_of(mount_points)}
         self._node_name = re.compile(token_pattern(node_names))
         self._excluded = tuple(excluded)
         self._ignored = self._excluded

@@ -323,13 +323,16 @@ def test_a_packaged_directory_needs_a_declaration_once_it_has_data(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("shared", "bound", "place"),
-    [("8:17 /", "8:17 /nfsinfo", "shared"), ("8:17 /", "8:1 /nfsinfo", "local"), ("8:1 /a", "8:1 /b", "local")],
+    ("shared", "bound", "is_local"),
+    [("8:17 /", "8:17 /nfsinfo", False), ("8:17 /", "8:1 /nfsinfo", True), ("8:1 /a", "8:1 /b", True)],
 )
-def test_a_bind_mount_from_a_cluster_filesystem_is_shared(monkeypatch, shared, bound, place):
-    table = f"2 1 {shared} /srv/nfs rw - ext4 /dev/disk rw\n3 1 {bound} /var/lib/nfs rw - ext4 /dev/disk rw\n"
+def test_a_bind_mount_from_a_cluster_filesystem_is_not_listed(app, monkeypatch, shared, bound, is_local):
+    table = f"2 1 {shared} /srv/nfs rw - ext4 /dev/disk rw\n3 1 {bound} {app} rw - ext4 /dev/disk rw\n"
     monkeypatch.setattr(data_directories, "read_mounts", lambda: parse_mountinfo(table))
-    assert DataDeclaration(["/srv/nfs"]).place_of("/var/lib/nfs", is_packaged=False) == place
+    files = FileList(["/srv/nfs"], NAMES, ())
+    files.add_written(str(app))
+    assert files.data(packages.Owners()) == ({str(app): "local"} if is_local else {})
+    assert files.finish(packages.Owners()) == [Item("data", str(app))] * is_local
 
 
 def test_a_package_does_not_claim_the_directory_of_another_server(tmp_path, monkeypatch):
