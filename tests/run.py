@@ -16,7 +16,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal
 
@@ -154,6 +154,7 @@ def main() -> int:
     group.add_argument(
         "--bulk", action="store_true", help="fresh seeds, sweeps, soak tests and QEMU; resumes an interrupted run"
     )
+    parser.add_argument("--no-long", action="store_true", help="postpone the batch of long tests to a later run")
     parser.add_argument("--failed", action="store_true", help="repeat only the failures of this suite's last run")
     names = [stage.name for stage in stages("standard")]
     parser.add_argument(
@@ -174,7 +175,7 @@ def main() -> int:
     options = parser.parse_args()
     suite = "bulk" if options.bulk else "full" if options.full else "extended" if options.extended else "standard"
     chosen = [
-        stage
+        replace(stage, long_s=0) if options.no_long else stage
         for stage in stages(suite)
         if (not options.only or stage.name in options.only)
         and (stage.quick or not options.quick)

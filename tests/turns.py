@@ -28,10 +28,12 @@ def choose(
 ) -> set[str]:
     """Return the names of the tests to run within `seconds`. The first in the queue runs even if it takes longer.
 
+    With 0 seconds, no test runs.
+
     `passed` has the time of each test's last pass. Among tests that never passed, `turn` selects the first batch, so
     that machines without a history also cycle through all tests.
     """
-    if not tests:
+    if not (tests and seconds):
         return set()
     rotation_s = seconds * (1 - CHANGED_SHARE)
     batches = _batches(sorted(tests, key=lambda test: test.name), rotation_s)

@@ -22,3 +22,7 @@ def test_least_recently_passed_tests_run_first():
 
 def test_a_test_that_watches_a_changed_file_runs_out_of_turn():
     assert choose(TESTS, ["package7/a.py", "README.md"], 0, 240) == {"test_00", "test_01", "test_02", "test_07"}
+
+
+def test_no_test_runs_without_a_budget():
+    assert choose(TESTS, ["package7/a.py"], 0, 0) == set()
