@@ -173,6 +173,8 @@ def main() -> int:
         "--strict-skips", action="store_true", help="fail on a skip that is not listed in tests/allowed_skips.py"
     )
     options = parser.parse_args()
+    if options.no_long and (options.full or options.bulk):
+        parser.error("--no-long cannot be combined with --full or --bulk")
     suite = "bulk" if options.bulk else "full" if options.full else "extended" if options.extended else "standard"
     chosen = [
         replace(stage, long_s=0) if options.no_long else stage
