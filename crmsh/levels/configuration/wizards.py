@@ -151,7 +151,9 @@ def _commit(
 
     if plan is None or session.dry_run:
         commit(ask)
-        if filled.wizard.name == "sbd" and session.backend.live and not session.dry_run:
+        # Automatic timing could remove the delay that the administrator has just chosen.
+        wants_timing = filled.wizard.name == "sbd" and not filled.texts.get("delay")
+        if wants_timing and session.backend.live and not session.dry_run:
             sbd_timing.enable_for_new_device(session)
         return
     review = review_pending(session, stores_secrets=True)
