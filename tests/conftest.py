@@ -3,6 +3,7 @@
 import gc
 import os
 import signal
+import time
 from collections import deque
 from copy import deepcopy
 from pathlib import Path
@@ -97,6 +98,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_runtest_setup(item: pytest.Item) -> None:
     unmatched = selection.unmatched_watches(item)
     assert not unmatched, f"these paths in the test's `watches` match no file: {', '.join(unmatched)}"
+    plan = os.environ.get(selection.PLAN_VARIABLE)
+    if plan and (deadline := selection.Plan.read(Path(plan)).deadline) and time.time() > deadline:
+        pytest.skip(selection.POSTPONED)
 
 
 def pytest_collection_finish() -> None:

@@ -155,6 +155,7 @@ def main() -> int:
         "--bulk", action="store_true", help="fresh seeds, sweeps, soak tests and QEMU; resumes an interrupted run"
     )
     parser.add_argument("--no-long", action="store_true", help="postpone the batch of long tests to a later run")
+    parser.add_argument("--minutes", type=float, help="with --extended: start no test after this time")
     parser.add_argument("--failed", action="store_true", help="repeat only the failures of this suite's last run")
     names = [stage.name for stage in stages("standard")]
     parser.add_argument(
@@ -175,6 +176,9 @@ def main() -> int:
     options = parser.parse_args()
     if options.no_long and (options.full or options.bulk):
         parser.error("--no-long cannot be combined with --full or --bulk")
+    if options.minutes is not None and not options.extended:
+        parser.error("--minutes requires --extended")
+    deadline = None if options.minutes is None else time.time() + options.minutes * 60
     suite = "bulk" if options.bulk else "full" if options.full else "extended" if options.extended else "standard"
     chosen = [
         replace(stage, long_s=0) if options.no_long else stage
@@ -186,13 +190,16 @@ def main() -> int:
     ]
     if not chosen:
         parser.error("these options select no stage")
+    if deadline:
+        chosen.sort(key=lambda stage: stage.name == "slow")  # postpone its tests rather than those of real clusters
     failures = last_failures(suite) if options.failed else {}
     if options.failed and not (chosen := [stage for stage in chosen if stage.name in failures]):
         parser.error(f"--failed: {LAST_RESULTS / suite} records no failure of these stages")
     resumable = suite in RESUMABLE and not options.failed
     try:
         with resumable_directory(chosen) if resumable else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
-            outcomes = Runner(suite, Path(path), options.again, options.strict_skips, failures).run_stages(chosen)
+            runner = Runner(suite, Path(path), options.again, options.strict_skips, failures, deadline)
+            outcomes = runner.run_stages(chosen)
             save(suite, outcomes, keep_earlier=options.failed)
     except KeyboardInterrupt:
         print("\n== interrupted" + ("; repeat the command to resume" if resumable else ""))  # noqa: T201
@@ -249,6 +256,7 @@ class Runner:
     strict_skips: bool = False
     only: Mapping[str, frozenset[str]] = field(default_factory=dict)
     """The tests to repeat, by stage."""
+    deadline: float | None = None
 
     def run_stages(self, chosen: list[Stage]) -> list[Outcome]:
         for test in (test for stage in chosen for test in self._results(stage) if test.error):
@@ -272,9 +280,10 @@ class Runner:
             run(stage, pytest(*retried), self._environment(stage))
             failed = [test for test in self._results(stage) if test.test in retried and test.outcome != "passed"]
         tests = self._results(stage)
-        if long := [test for test in tests if test.long]:
+        started = [test for test in tests if test.skip_message != selection.POSTPONED]
+        if long := [test for test in started if test.long]:
             results.append(turns.history_file(), long)
-        skips = [test for test in tests if test.outcome == "skipped" and self.strict_skips]
+        skips = [test for test in started if test.outcome == "skipped" and self.strict_skips]
         forbidden = [test for test in skips if not allowed_skips.reason_for(test, full=self.suite == "full")]
         ok = bool(completed) and not failed and not forbidden
         return Outcome(stage, ok, time.monotonic() - start, tests, retried, forbidden, bool(completed))
@@ -309,6 +318,7 @@ class Runner:
             changed=turns.changed_paths(ROOT),
             turn=turns.turn(ROOT),
             only=self.only.get(stage.name) or None,
+            deadline=self.deadline,
         )
         path = self.directory / f"{stage.name}.plan"
         path.write_bytes(msgspec.json.encode(plan))
@@ -398,6 +408,8 @@ def report(outcomes: list[Outcome]) -> None:
         lines += ["== failed", *failed]
     passed = sum(test.outcome == "passed" for test in tests)
     lines.append(f"{passed} passed, {max(len(failed), sum(not each.ok for each in outcomes))} failed")
+    if postponed := sum(test.skip_message == selection.POSTPONED for test in tests):
+        lines[-1] += f", {postponed} not run within the time limit"
     print("\n".join(lines))  # noqa: T201
 
 

@@ -12,6 +12,7 @@ from tests import turns
 
 PLAN_VARIABLE = "PACEKEEPER_TEST_PLAN"
 QUICK_MARKERS = "not slow and not lab"
+POSTPONED = "not run, because the time limit has passed"
 Suite = Literal["standard", "extended", "full", "bulk"]
 
 SLOW = (
@@ -82,6 +83,8 @@ class Plan(msgspec.Struct, frozen=True):
     turn: int
     only: frozenset[str] | None = None
     """The tests and files to repeat, instead of the suite's usual selection."""
+    deadline: float | None = None
+    """The time after which no test starts, in seconds since the epoch."""
 
     @classmethod
     @cache
@@ -117,6 +120,10 @@ def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
     if plan.suite == "full":
         return [item for item in items if not _is_left_to_bulk(item)]
     items = [item for item in items if _smallest_suite(item) == plan.suite or _is_listed(item, ALWAYS)]
+    if plan.deadline:
+        # The last tests may be postponed, so each turn begins elsewhere. The golden ratio spreads the turns evenly.
+        first = int(len(items) * (plan.turn * 0.618 % 1))
+        items = items[first:] + items[:first]
     long = {
         item: turns.Long(
             item.nodeid, marker.kwargs["seconds"], (item.nodeid.partition("::")[0], *marker.kwargs.get("watches", ()))

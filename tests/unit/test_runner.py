@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests import allowed_skips, parallel_labs, run, selection
+from tests import allowed_skips, parallel_labs, run, selection, turns
 
 HEADER = """
 import pathlib, pytest, time
@@ -25,11 +25,13 @@ def run_suite(tmp_path, monkeypatch):
     monkeypatch.setattr(run, "LAST_RESULTS", tmp_path / "last")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.conftest\n")
 
-    def run_module(source, suite="standard", directory="results", options=(), strict_skips=False, pytest=run.pytest):
+    def run_module(
+        source, suite="standard", directory="results", options=(), strict_skips=False, pytest=run.pytest, deadline=None
+    ):
         (tmp_path / "test_it.py").write_text(HEADER + source)
         (tmp_path / directory).mkdir(exist_ok=True)
         stage = run.Stage("it", pytest(*options, "test_it.py"), True, 1, long_s=10)
-        runner = run.Runner(suite, tmp_path / directory, True, strict_skips, run.last_failures(suite))
+        runner = run.Runner(suite, tmp_path / directory, True, strict_skips, run.last_failures(suite), deadline)
         (outcome,) = runner.run_stages([stage])
         return outcome
 
@@ -114,6 +116,30 @@ def test_long(number): ...
     assert names(run_suite(source).tests) == ["quick"]
     assert names(run_suite(source, "extended", "first").tests) == ["long[1]", "slow"]
     assert names(run_suite(source, "extended", "second").tests) == ["long[2]", "slow"]
+
+
+@pytest.mark.slow
+def test_no_test_starts_after_the_deadline_and_earlier_failures_count(run_suite, capsys):
+    source = """
+@pytest.mark.long(seconds=1)
+def test_in_time():
+    time.time = lambda: 2e10
+    assert False
+@pytest.mark.slow
+def test_late():
+    assert False
+"""
+    outcome = run_suite(source, "extended", strict_skips=True, deadline=1e10)
+    assert (outcome.ok, outcome.forbidden_skips) == (False, [])
+    run.report([outcome])
+    assert capsys.readouterr().out.endswith("0 passed, 1 failed, 1 not run within the time limit\n")
+
+
+@pytest.mark.slow
+def test_a_postponed_long_test_stays_due(run_suite):
+    source = "@pytest.mark.long(seconds=1)\ndef test_long(): ..."
+    assert run_suite(source, "extended", strict_skips=True, deadline=1).ok
+    assert not turns.history_file().exists()
 
 
 @pytest.mark.slow
