@@ -1,6 +1,6 @@
 """The table that defines which users may perform which operations on each interface of a node.
 
-The manual shows the same table, and tests compare both with a live node.
+docs/design/interfaces.md shows the same table, and tests compare both with a live node.
 
 Clients are never trusted to identify themselves. Socket credentials (`ipc.access.peer_credentials`) classify a client
 as ROOT, DAEMONS, MEMBER or OTHER. Finer distinctions require the ACLs, which only the controller has. Only

@@ -1,4 +1,4 @@
-"""Tests that the permission table is complete and matches the manual, and how socket clients are identified."""
+"""Tests that the permission table is complete and matches its page, and how socket clients are identified."""
 
 import asyncio
 import os
@@ -22,7 +22,7 @@ from ipc.access.permission_table import (
 )
 from ipc.transport import unix_sockets
 
-PAGE = Path(__file__).parents[3] / "docs/user/security.md"
+PAGE = Path(__file__).parents[3] / "docs/design/interfaces.md"
 HACLIENT = 105
 
 
@@ -38,7 +38,7 @@ def rows_of_the_page() -> list[list[str]]:
     return rows
 
 
-def test_manual_matches_the_permission_table() -> None:
+def test_page_matches_the_permission_table() -> None:
     heading, _, *rows = rows_of_the_page()
     assert heading == ["Interface", "Operation", *(who.value for who in ClientCategory)]
     shown = ""
@@ -123,7 +123,7 @@ def test_denial_message_lists_the_permitted_users() -> None:
     assert not may(ClientCategory.LISTED, Privilege.WRITE), "without asking the lists"
 
 
-def test_manual_mentions_only_existing_sockets() -> None:
+def test_page_mentions_only_existing_sockets() -> None:
     named = set(re.findall(r"`([\w-]+\.socket)`", PAGE.read_text(encoding="utf-8")))
     of_the_console = {"console.socket"}  # it lets in to pages, not to a daemon
     assert named - of_the_console <= {door.value for door in AccessPoint}
