@@ -132,7 +132,7 @@ RESOURCE_META = (
         "duration",
         "0",
         "Sets the delay before a resource is tried again, if failures leave it no node to run on (0 means never)",
-        "The delay doubles with each retry, up to 5 minutes. This Pacekeeper extension never retries after a failed "
+        "The delay doubles with each retry, up to 1 minute. This Pacekeeper extension never retries after a failed "
         "stop. A new cluster sets 5s in rsc_defaults.",
     ),
     Setting(
