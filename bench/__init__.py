@@ -14,5 +14,6 @@ Run one with `.venv/bin/python -m bench.NAME`:
 - `uptime`: growth of memory, descriptors and disk use over many transitions (Pacekeeper only)
 
 The comparison needs Debian's pacemaker, pacemaker-cli-utils, corosync and resource-agents packages, and is skipped
-without them. Benchmarks that use the lab need root. The results are in docs/user/performance.md.
+without them. Benchmarks that use the lab need root. The results are in docs/user/performance.md and
+docs/design/benchmarks.md.
 """
