@@ -58,6 +58,7 @@ from pengine.status.operation_history_order import sort_entries
 from pengine.status.operation_result import PENDING
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Node, Resource
+from pengine.working_set.constraint_types import FailedOperation
 from pengine.working_set.nodes import find_node, health_state, is_connecting
 from pengine.working_set.operation_settings import find_action_operation, operation_meta
 from pengine.working_set.resources import parameters_on
@@ -107,6 +108,11 @@ class StatusReader:
         """The error output of failed operations, by node ID and `CALL:TIME`."""
         self._times = self._operation_times()
         self._descriptions = self._read_descriptions()
+        self._failed_probes: dict[str, list[FailedOperation]] = {}
+        """The probes that show that a resource cannot run on a node, by resource ID without instance number."""
+        for failure in cluster.failed_operations:
+            if _cannot_run_there(failure.entry):
+                self._failed_probes.setdefault(base_name(failure.resource_id), []).append(failure)
 
     def read(self) -> ClusterStatus:
         """Return the cluster status."""
@@ -346,11 +352,12 @@ class StatusReader:
     def _probe_failures(self, resource: Resource) -> dict[str, str]:
         found: dict[str, str] = {}
         names = (resource.id, resource.history_id, base_name(resource.id))
-        for failure in self._cluster.failed_operations:
+        bases = dict.fromkeys(base_name(name) for name in names if name) if self._failed_probes else ()
+        for failure in (each for base in bases for each in self._failed_probes.get(base, ())):
             entry = failure.entry
             # The instances of an anonymous clone are interchangeable, so one probe result applies to all.
             known_as = failure.resource_id if resource.settings.unique else base_name(failure.resource_id)
-            if _cannot_run_there(entry) and known_as in names:
+            if known_as in names:
                 found.setdefault(failure.node.name, rc_text(entry.rc if entry.rc is not None else 193))
         return found
 
