@@ -1,6 +1,7 @@
-"""Measures work in function calls, which do not depend on load or machine speed."""
+"""Measures work in function calls or executed lines, which do not depend on load or machine speed."""
 
 import cProfile
+import sys
 from collections.abc import Callable
 
 
@@ -9,3 +10,21 @@ def calls_of(work: Callable[[], object]) -> int:
     profile = cProfile.Profile()
     profile.runcall(work)
     return sum(entry.callcount for entry in profile.getstats())
+
+
+def lines_of(work: Callable[[], object]) -> int:
+    """Return the number of Python lines executed. Unlike `calls_of`, this also counts a loop that calls nothing."""
+    count = 0
+
+    def trace(_frame, event, _argument):
+        nonlocal count
+        count += event == "line"
+        return trace
+
+    previous = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        work()
+    finally:
+        sys.settrace(previous)
+    return count

@@ -40,7 +40,7 @@ from manage.status.reader import read_status
 from manage.status.resource_location import find_views, location_lines, places_of
 from manage.status.resource_text import resource_item
 from manage.status.text_layout import item_lines
-from manage.status.why_not_running import Hindrance, reasons
+from manage.status.why_not_running import Hindrance, Hindrances
 from manage.status.xml_output import add_resource
 
 _Q, _C, _L, _H, _O = (
@@ -305,17 +305,18 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
 def _why(call: ToolCall, backend: Backend) -> int:
     data, node = backend.parsed(), call.given.get("node")
     status = read_status(data)
+    hindrances = Hindrances(status, node)
     if not call.given.get("resource"):
         listed = call.root.add("reason").add("resources")
         for view in status.resources:
             where = [each.name for each in view.running_on()]
             if not node or node in where:
                 tag = listed.add("resource", id=view.id, running=bool(where), host=node or None)
-                _print_reasons(call, tag, view.id, where, reasons(status, view, node))
+                _print_reasons(call, tag, view.id, where, hindrances.of_resource(view))
         return exit_codes.OK
     name = find_resource_for_tool(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
     where = [place for place, _ in places_of(data, name)]
-    found = [reason for view in find_views(status.resources, name)[:1] for reason in reasons(status, view, node)]
+    found = [reason for view in find_views(status.resources, name)[:1] for reason in hindrances.of_resource(view)]
     tag = call.root.add("reason", running=None if node else bool(where), running_on=node if node in where else None)
     _print_reasons(call, tag, name, where, found)
     return exit_codes.OK
