@@ -61,7 +61,13 @@ from manage.frontend.view_models.last_operations import events
 from manage.frontend.view_models.nodes import node_details, nodes, outline_has_node_states
 from manage.frontend.view_models.overview import overview
 from manage.frontend.view_models.resource_details import is_configured, resource_details
-from manage.frontend.view_models.resources import ResourceFilter, filter_resources, listed_rows
+from manage.frontend.view_models.resources import (
+    ResourceFilter,
+    collapsed_fence_devices,
+    filter_resources,
+    listed_rows,
+    without_rows,
+)
 from manage.simulation.placement_explanation import ExplainedPlacement, with_claims
 
 
@@ -224,10 +230,14 @@ def _resources(snapshot: Snapshot, request: Request) -> dict[str, object]:
     choice = _choice(request)
     named = [node.name for node in snapshot.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
     found = filter_resources(snapshot, choice)
+    is_filtered = bool(choice.text or choice.state or choice.tag)
+    is_complete = not (is_filtered or choice.node or snapshot.is_outline)
+    devices = collapsed_fence_devices(snapshot.listing) if is_complete else []
     return {
         "choice": choice,
         "chosen": found,
-        "rows": listed_rows(snapshot, found.resources, folds=not (choice.text or choice.state or choice.tag)),
+        "rows": listed_rows(snapshot, without_rows(found.resources, devices), folds=not is_filtered),
+        "fence_devices": [] if found.more else devices,
         "nodes": [node.name for node in snapshot.listing.nodes],
         "tags": sorted(snapshot.listing.tags),
         "named": named,

@@ -179,18 +179,14 @@ def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]
         other = later.get(view.id)
         before, after = _where(view), _where(other) if other is not None else "nowhere"
         if before != after and not view.internal:
-            is_missing = _is_service(view) and bool(view.running_on()) and (other is None or not _serves(view, other))
+            is_served = not view.is_fence_device and bool(view.running_on())
+            is_missing = is_served and (other is None or not _serves(view, other))
             yield BeforeAfter(view.id, before, after, is_missing)
 
 
 def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
-    services = {view.id for view in now.resources if _is_service(view) and view.running_on()}
+    services = {view.id for view in now.resources if not view.is_fence_device and view.running_on()}
     return any(each.name in services and not each.is_missing for each in places)
-
-
-def _is_service(view: ResourceView) -> bool:
-    """Return whether a resource is a service rather than a fence device."""
-    return not view.agent.startswith("stonith:")
 
 
 def _serves(view: ResourceView, other: ResourceView) -> bool:

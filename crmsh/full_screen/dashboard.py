@@ -15,7 +15,7 @@ from manage.frontend.view_models.incidents import last_incidents
 from manage.frontend.view_models.last_operations import events as last_operations
 from manage.frontend.view_models.nodes import nodes
 from manage.frontend.view_models.overview import overview
-from manage.frontend.view_models.resources import ResourceStates
+from manage.frontend.view_models.resources import ResourceStates, collapsed_fence_devices
 from manage.frontend.view_models.services import URGENCY, ServiceRow, service_table
 from manage.status.display_words import node_names
 from manage.status.failover_readiness import ServiceFailover
@@ -86,7 +86,7 @@ def urgency(row: TableRow) -> int:
 
 
 def _service_rows(snapshot: Snapshot) -> Iterator[TableRow]:
-    """Yield the services, followed by other resources such as fence devices."""
+    """Yield the services, followed by the other resources. The healthy fence devices share the last row."""
     status = snapshot.brief_status
     states, views = ResourceStates(status), {view.id: view for view in snapshot.listing.resources}
     for row in service_table(snapshot):
@@ -95,7 +95,12 @@ def _service_rows(snapshot: Snapshot) -> Iterator[TableRow]:
         members = [each for top in tops for each in _members(top) if each is not top or len(tops) > 1]
         children = tuple(_resource_row(each, states, name) for each in members)
         yield TableRow(name, name, _cells(row, snapshot.failover.get(name)), children)
+    devices = tuple(_resource_row(views.pop(each.id), states) for each in collapsed_fence_devices(snapshot.listing))
     yield from (_resource_row(view, states) for view in views.values() if not view.internal)
+    if devices:
+        names = Span(", ".join(each.name for each in devices))
+        cells = Span(f"{len(devices)} fence devices"), Span("running", WELL), Span(""), Span(""), names
+        yield TableRow("fence devices", "", cells, devices)
 
 
 def _members(view: ResourceView) -> list[ResourceView]:

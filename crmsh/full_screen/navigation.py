@@ -17,7 +17,7 @@ _KEYS = (
     ("1 2 3 4, Tab", "services, nodes, health, events"),
     ("p", "switch to Pacemaker's layout and back"),
     ("Up Down PgUp PgDn", "move or scroll; also Home and End"),
-    ("Right Left, Space", "expand or collapse a group or clone; e does so for all"),
+    ("Right Left, Space", "expand or collapse a row with +; e does so for all"),
     ("/", "filter by any text, such as a name, state or node"),
     ("Enter", "explanation, failures and agent output"),
     ("a", "actions: move, cleanup, standby (with a preview)"),
@@ -126,6 +126,8 @@ class Navigation:
                 page = partial(pages.node_page if target.kind == "node" else pages.resource_page, target.name)
                 self._stack.append(TextView(f"Details of {target.name}", f"{_HINTS}  a Actions  Esc Back", page))
                 self._detailed = target
+            case "enter" if isinstance(view, TableView):
+                view.expand()  # A summary row has no details of its own.
             case "a" if target := self._target(view):
                 self.dialog = self._open_dialog(target)
         if self.view is self.help:
@@ -135,7 +137,8 @@ class Navigation:
         if not isinstance(view, TableView):
             return self._detailed if self._stack[1:] and view is not self.help else None
         view.move(0)  # Keep the cursor on this row from now on.
-        return Target("node" if view is self._nodes else "resource", view.selected.name) if view.selected else None
+        name = view.selected.name if view.selected else ""
+        return Target("node" if view is self._nodes else "resource", name) if name else None
 
     def _help_page(self) -> list[Span]:
         toggles = [f"{'*' if self._layout.is_on(key) else ' '} {key}  {text:<30}" for key, text in TOGGLES.items()]

@@ -19,7 +19,7 @@ class TableRow(NamedTuple):
     key: str
     """Identifies the row across updates."""
     name: str
-    """The resource or node to which details and actions apply."""
+    """The resource or node to which details and actions apply. Empty if the row only summarises its children."""
     cells: tuple[Span, ...]
     children: tuple[TableRow, ...] = ()
 

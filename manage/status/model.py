@@ -221,6 +221,13 @@ class ResourceView(Struct, eq=False):
         """Whether the resource is promotable but its target role forbids promotion."""
         return self.promotable and self.configured_target_role.lower() in ("unpromoted", "slave")
 
+    @property
+    def is_fence_device(self) -> bool:
+        """Whether the resource is a fence device, or a group or clone that contains nothing else."""
+        if self.children:
+            return all(child.is_fence_device for child in self.children)
+        return self.agent.startswith("stonith:")
+
     def is_active(self, everything: bool) -> bool:
         """Return whether the resource is active on an online or unclean node.
 

@@ -133,6 +133,29 @@ class Listed(Struct, frozen=True):
     """The members of a collapsed group, which have no rows of their own."""
 
 
+def collapsed_fence_devices(status: ClusterStatus) -> list[Row]:
+    """Return the rows of the healthy fence devices, which a table replaces with one summary row.
+
+    A device that is stopped, has failed or has a note keeps its own row, and so does a single healthy device.
+    """
+    states = ResourceStates(status)
+    devices = (list(_with_members(view, states, 0)) for view in status.resources if view.is_fence_device)
+    healthy = [each[0] for each in devices if all(row.level == WELL and not row.notes for row in each)]
+    return healthy if len(healthy) > 1 else []
+
+
+def without_rows(shown: list[Row], omitted: list[Row]) -> list[Row]:
+    """Return the rows `shown`, except the top-level rows `omitted` and their members."""
+    names = {row.full_id for row in omitted}
+    kept = []
+    is_omitted = False
+    for row in shown:
+        is_omitted = is_omitted if row.depth else row.full_id in names
+        if not is_omitted:
+            kept.append(row)
+    return kept
+
+
 def listed_rows(snapshot: Snapshot, shown: list[Row], *, folds: bool) -> list[Listed]:
     """Add buttons to rows. With `folds`, collapse each healthy or disabled group into one row."""
     views = {view.full_id: view for view in snapshot.listing.resources}
