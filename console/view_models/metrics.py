@@ -216,7 +216,7 @@ def _services(status: ClusterStatus) -> Iterator[str]:
         for state in STATES
     )
     yield from _family("service_state", "Service status; one sample for each state", states, prefix="pacekeeper_")
-    wanted = (each for each in status.services if each.state not in ("off", "unknown"))
+    wanted = (each for each in status.services if each.is_expected)
     served = (({"service": each.name}, str(int(each.is_served))) for each in wanted)
     text = "Whether a service is available; omitted for services that were stopped on request or whose state is unknown"
     yield from _family("service_served", text, served, prefix="pacekeeper_")

@@ -212,6 +212,6 @@ def _progress(snapshot: Snapshot, previous: Progress | None) -> Progress | None:
     elif any(not each.is_planned for each in ongoing):
         label = "Recovery"
     starts = [_began(each) for each in ongoing] + [each.since for each in status.under_way if each.since]
-    watched = (each for each in status.services if each.state not in ("off", "unknown"))
+    watched = (each for each in status.services if each.is_expected)
     down = sum(not (each.is_served or each.is_presumed_up) for each in watched)
     return Progress(label, min([previous.began if previous else snapshot.at, *starts]), down)

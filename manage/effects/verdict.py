@@ -61,7 +61,7 @@ def judge(before: ServiceStates, after: ServiceStates, goals: Sequence[Goal]) ->
         for each in after.status.services
         if earlier.get(each.name) != (each.state, each.text) or not failed.isdisjoint(part.name for part in each.parts)
     ]
-    others = [headline(each, after.at) for each in changed if each.state not in ("down", "waits")]
+    others = [headline(each, after.at) for each in changed if not each.is_stalled]
     if len(others) > SERVICES_MAX:
         others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed; see 'crm status services'"]
     mishaps = [*(_describe(each) for each in failures if not each.interval_ms), *_new_fencing(before, after)]
@@ -73,7 +73,7 @@ def judge(before: ServiceStates, after: ServiceStates, goals: Sequence[Goal]) ->
         failed_monitors=[_describe(each) for each in failures if each.interval_ms],
         is_pending=any(each.pending for each in down) or any(awaits_score(before, after, goal) for goal in goals),
         is_changing=any(each.state == "changing" for each in changed),
-        unserved=[headline(each, after.at) for each in changed if each.state in ("down", "waits")],
+        unserved=[headline(each, after.at) for each in changed if each.is_stalled],
         others=others,
     )
 

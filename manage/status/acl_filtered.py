@@ -52,10 +52,9 @@ def mark_hidden(status: ClusterStatus, root: Element) -> None:
 
 def _visible_state(service: Service, recorded: set[str]) -> Service:
     """Return a service's status without the planned recovery, which cannot be predicted from an ACL-filtered CIB."""
-    if service.is_served or service.state in ("off", "unknown"):
+    if service.is_served or not service.is_expected:
         return service
     plain = replace(service, targets=(), awaited=(), connecting=())
     if any(recorded.isdisjoint(part.primitives) for part in service.parts):
-        actual = replace(service.actual, condition="unknown")
-        return replace(plain, state="unknown", text="is in an unknown state", cause=HIDDEN, since=0, actual=actual)
+        return plain.as_unknown(HIDDEN)
     return replace(plain, state="down", text="is not running")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from cib.document import Document
 from cib.typed_views.claims import Claim, claims
 from manage.status.model import ClusterStatus, ResourceView
@@ -22,8 +20,7 @@ def add_last_known_nodes(status: ClusterStatus, document: Document) -> None:
     for place, service in enumerate(status.services):
         if not tops.isdisjoint(service.resources):
             actual = combine([each for name in service.resources for each in observed.get(name, ())])
-            actual = replace(actual, condition="unknown") if service.state == "unknown" else actual
-            status.services[place] = replace(service, actual=actual)
+            status.services[place] = service.with_actual(actual)
 
 
 def _unexplained_claims(status: ClusterStatus, document: Document) -> dict[str, list[Claim]]:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Literal, get_args
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off"]
 """The availability of a service. These values are for programs. People see a `Condition`.
@@ -17,7 +18,7 @@ State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off
 - unknown: the cluster cannot determine the state.
 - off: a stop was requested. The service may still be active.
 """
-STATES: tuple[State, ...] = ("runs", "troubled", "changing", "waits", "down", "unknown", "off")
+STATES: tuple[State, ...] = get_args(State)
 
 Condition = Literal[
     "running", "degraded", "starting", "stopping", "promoting", "demoting", "migrating", "partial", "unpromoted",
@@ -104,6 +105,29 @@ class Service(Struct, frozen=True):
     """Whether a service in the state `off` has finished stopping."""
     actual: ActualState = ActualState("unknown")
     """The actual state and nodes."""
+
+    def as_unknown(self, cause: str) -> Service:
+        """Return the service in the state `unknown`. Its last known nodes remain."""
+        unknown = replace(self, state="unknown", is_served=False, text="is in an unknown state", cause=cause, since=0)
+        return replace(unknown, actual=replace(self.actual, condition="unknown"))
+
+    def with_actual(self, actual: ActualState) -> Service:
+        """Return the service with the recorded state of its resources.
+
+        If the service's state is unknown, that record may be outdated. Only `blocked` is certain to persist.
+        """
+        is_outdated = self.state == "unknown" and actual.condition != "blocked"
+        return replace(self, actual=replace(actual, condition="unknown") if is_outdated else actual)
+
+    @property
+    def is_expected(self) -> bool:
+        """Whether the service should be up, and the cluster can determine whether it is."""
+        return self.state not in ("off", "unknown")
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the service is unavailable, and the cluster cannot start it at present."""
+        return self.state in ("down", "waits")
 
     @property
     def is_presumed_up(self) -> bool:

@@ -62,9 +62,7 @@ def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[
     for resources in _service_resources(cluster):
         service = _ServiceStatus(cluster, resources, failures).service(dated=dated)
         actual = state_of_resources(shown, (tops[name] for name in service.resources))
-        if service.state == "unknown" and actual.condition != "blocked":
-            actual = replace(actual, condition="unknown")
-        found.append(replace(service, actual=actual))
+        found.append(service.with_actual(actual))
     unserved = [each for each in found if each.state == "down"]
     if not unserved:
         return found
@@ -156,12 +154,10 @@ class _ServiceStatus:
         is_served = bool(parts) and all(part.nodes for part in parts)
         plain = Service(self._resources[0].id, "runs", is_served, "", tuple(each.id for each in self._resources), parts)
         if why := self._why_unknown(is_served=is_served):
-            return replace(plain, state="unknown", is_served=False, text="is in an unknown state", cause=why)
+            return plain.as_unknown(why)
         if unconnected := self._unconnected_hosts(is_served=is_served):
-            unknown = replace(
-                plain, state="unknown", is_served=False, text="is in an unknown state", connecting=unconnected
-            )
-            return replace(unknown, cause=f"no cluster node is connected to remote node {_listed(unconnected)}")
+            unknown = plain.as_unknown(f"no cluster node is connected to remote node {_listed(unconnected)}")
+            return replace(unknown, connecting=unconnected)
         if not parts:
             return self._stopped_on_request(plain)
         if not is_served:

@@ -95,6 +95,14 @@ def test_a_claim_names_the_last_known_node_after_its_history_is_gone(text, resou
     assert (row.state.label, row.location) == (label, location)
 
 
+def test_a_claim_does_not_hide_that_a_service_in_maintenance_is_blocked():
+    root = read(group(UP, GONE, f"{UP},stop 1", extra="option maintenance-mode=true")).root
+    assert service_table(snapshot_of(root))[0].state.label == "blocked"
+    ledger = etree.SubElement(root.find("status"), "claims", {"dc-uuid": root.get("dc-uuid")})
+    etree.SubElement(ledger, "claim", id="c", node="old", resource="b", role="Started")
+    assert service_table(snapshot_of(root))[0].state.label == "blocked"
+
+
 def test_the_released_values_stay():
     snapshot = snapshot_of(read(CASES["middle member stopped"][0]).root)
     assert [(row.state, row.label) for row in rows(snapshot.listing)] == [
