@@ -16,8 +16,8 @@ from manage.frontend.view_models.last_operations import events as last_operation
 from manage.frontend.view_models.nodes import nodes
 from manage.frontend.view_models.overview import overview
 from manage.frontend.view_models.resources import ResourceStates, collapsed_fence_devices
-from manage.frontend.view_models.services import URGENCY, ServiceRow, service_table
-from manage.status.display_words import node_names
+from manage.frontend.view_models.services import ServiceRow, service_table
+from manage.status.display_words import URGENCY, node_names
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, ResourceView

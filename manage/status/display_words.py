@@ -1,4 +1,8 @@
-"""The words in which all text gives a state. JSON, metrics and alerts have their own keywords."""
+"""The tables that give each state of a service or resource its label, display level and REST keyword.
+
+The state itself is recorded in `pengine.explain.availability_types.Service`. Metrics and alerts use its values as they
+are.
+"""
 
 from __future__ import annotations
 
@@ -6,15 +10,62 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from manage.status.health_finding import RISK, WELL, WRONG, Finding
-from pengine.explain.availability_types import ActualState, Condition, Service
+from pengine.explain.availability_types import ActualState, Condition, Service, State
 
 OFF, BUSY = "off", "busy"
 """Additional display levels: OFF for stopped on request or unknown, and BUSY for changing."""
-LEVELS: dict[Condition, str] = {
-    "running": WELL, "degraded": RISK, "stopped": OFF, "unknown": RISK,
-    "starting": BUSY, "stopping": BUSY, "promoting": BUSY, "demoting": BUSY, "migrating": BUSY,
-    "partial": WRONG, "unpromoted": WRONG, "duplicate": WRONG, "failed": WRONG, "blocked": WRONG, "down": WRONG,
-}  # fmt: skip
+URGENCY = {WRONG: 0, BUSY: 0, RISK: 1, OFF: 2, WELL: 2}
+"""A sort key for each display level that puts problems first."""
+
+
+class ConditionWords(NamedTuple):
+    """The presentation of a `Condition`. Screens use the condition itself as the label."""
+
+    level: str
+    keyword: str
+    """The template for a resource's `Row.state` in the REST API."""
+
+
+CONDITION_WORDS: dict[Condition, ConditionWords] = {
+    "running": ConditionWords(WELL, "{role}"),
+    "degraded": ConditionWords(RISK, "{role}"),
+    "starting": ConditionWords(BUSY, "Starting"),
+    "stopping": ConditionWords(BUSY, "Stopping"),
+    "promoting": ConditionWords(BUSY, "Promoting"),
+    "demoting": ConditionWords(BUSY, "Demoting"),
+    "migrating": ConditionWords(BUSY, "Migrating"),
+    "partial": ConditionWords(WRONG, "Started in part"),
+    "unpromoted": ConditionWords(WRONG, "{role}"),
+    "duplicate": ConditionWords(WRONG, "{role} {count} times"),
+    "failed": ConditionWords(WRONG, "{role}, failed"),
+    "blocked": ConditionWords(WRONG, "Blocked"),
+    "down": ConditionWords(WRONG, "Stopped"),
+    "stopped": ConditionWords(OFF, "Stopped on request"),
+    "unknown": ConditionWords(RISK, "{role} (UNCLEAN)"),
+}
+
+
+class StateWords(NamedTuple):
+    """The presentation of a service's `State`."""
+
+    keyword: str
+    """A service's `Row.state` in the REST API."""
+    levels: dict[Condition, str]
+    """The conditions that have another level than usual while the service is in this state."""
+
+
+STATE_WORDS: dict[State, StateWords] = {
+    "runs": StateWords("Running", {}),
+    "troubled": StateWords("Degraded", {}),
+    # A condition that the cluster is about to change is not critical.
+    "changing": StateWords("Changing", {each: BUSY for each in CONDITION_WORDS if each != "stopped"}),
+    # The service counts as down while its resources are unknown, for example on a lost node.
+    "waits": StateWords("Waiting", {"unknown": WRONG}),
+    "down": StateWords("Down", {"unknown": WRONG}),
+    "unknown": StateWords("Unknown", {}),
+    # The requested stop has not happened yet.
+    "off": StateWords("Stopped", {"running": RISK, "degraded": RISK, "partial": RISK}),
+}
 
 
 class ShownState(NamedTuple):
@@ -34,20 +85,14 @@ def shown_state(actual: ActualState, *, has_failed: bool = False) -> ShownState:
     condition = "degraded" if has_failed and actual.condition == "running" else actual.condition
     is_counted = condition in ("running", "degraded", "partial") and 0 < actual.active < actual.total
     label = f"{condition} {actual.active}/{actual.total}" if is_counted else condition
-    level = WRONG if actual.is_lost and condition == "unknown" else LEVELS[condition]
+    level = WRONG if actual.is_lost and condition == "unknown" else CONDITION_WORDS[condition].level
     return ShownState(condition, label, level, actual.nodes, _location(actual))
 
 
 def shown_service(service: Service, *, has_failed: bool = False) -> ShownState:
-    """Return the display of a service's state. A state that the cluster is about to change is not critical."""
+    """Return the display of a service's state."""
     shown = shown_state(service.actual, has_failed=has_failed or service.state == "troubled")
-    if service.state == "changing" and shown.level != OFF:
-        return shown._replace(level=BUSY)
-    if service.state in ("down", "waits") and shown.condition == "unknown":
-        return shown._replace(level=WRONG)
-    if service.state == "off" and shown.condition in ("running", "degraded", "partial"):
-        return shown._replace(level=RISK)
-    return shown
+    return shown._replace(level=STATE_WORDS[service.state].levels.get(shown.condition, shown.level))
 
 
 def finding_lines(findings: Sequence[Finding], now: int) -> str:

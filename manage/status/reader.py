@@ -50,7 +50,7 @@ from pengine.constants import (
 from pengine.document.cluster_state import ClusterState, HistoryEntry, ResourceHistory
 from pengine.document.constraints import LocationDefinition
 from pengine.document.nvset_evaluation import evaluate
-from pengine.explain.actual_state import observe
+from pengine.explain.actual_state import PENDING_CONDITIONS, observe
 from pengine.local_timezone import process_zone
 from pengine.placement.locations import unpack_location
 from pengine.status.cluster import read_cluster
@@ -72,15 +72,6 @@ else:
 _KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
 _DESCRIBED = ("primitive", "group", "clone", "bundle")
 _INVALID_PARAMETER, _NOT_INSTALLED, _STATUS_NOT_INSTALLED = 2, 5, 7
-_PENDING_STATES = {
-    "start": "Starting",
-    "stop": "Stopping",
-    "migrate_to": "Migrating",
-    "migrate_from": "Migrating",
-    "promote": "Promoting",
-    "demote": "Demoting",
-}
-"""The state to display for each kind of pending operation."""
 _PINGING = ("ping", "pingd")
 _HIDDEN_ATTRIBUTES = ("fail-count-", "last-failure-", "shutdown", "terminate", "standby", "#")
 
@@ -281,7 +272,7 @@ class StatusReader:
             role=ROLE_NAMES[role if role else STOPPED],
             target_role=resource.meta.get("target-role", ""),
             configured_target_role=_target_role(resource),
-            pending=_PENDING_STATES.get(resource.found.pending_task or "", ""),
+            pending=PENDING_CONDITIONS.get(resource.found.pending_task, "").capitalize(),
             pending_task=resource.found.pending_task or "",
             orphaned=resource.removed,
             blocked=resource.found.blocked,

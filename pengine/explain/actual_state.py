@@ -13,10 +13,11 @@ from pengine.constants import BUNDLE, CLONE, PRIMITIVE, PROMOTED, STOPPED, UNPRO
 from pengine.explain.availability_types import ActualState, Condition
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 
-PENDING: dict[str | None, Condition] = {
+PENDING_CONDITIONS: dict[str | None, Condition] = {
     "start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting", "migrate_to": "migrating",
     "migrate_from": "migrating",
 }  # fmt: skip
+"""The condition of a primitive during each kind of operation."""
 _UP: tuple[Condition, ...] = ("running", "degraded")
 _FAULTY: tuple[Condition, ...] = ("blocked", "failed", "duplicate", "degraded")
 _DECISIVE: tuple[Condition, ...] = (
@@ -50,8 +51,9 @@ def observe(cluster: Cluster, primitive: Resource) -> Observed | None:
     """Return a primitive's state, or None for a stopped orphan and for the connection to a bundle's container."""
     found, parent = primitive.found, primitive.parent
     nodes = found.running_on
-    if found.pending_task in PENDING and found.pending_node is not None and found.pending_node not in nodes:
-        nodes = [*nodes, found.pending_node]  # The pending operation has replaced the record of the start.
+    busy = found.pending_node if found.pending_task in PENDING_CONDITIONS else None
+    if busy is not None and busy not in nodes:
+        nodes = [*nodes, busy]  # The pending operation has replaced the record of the start.
     if (primitive.removed and not nodes) or (primitive.is_connection and parent is not None and parent.kind == BUNDLE):
         return None
     is_wanted = primitive.settings.target_role != STOPPED and not cluster.options.stop_all_resources
@@ -75,7 +77,7 @@ def _condition(primitive: Resource, nodes: list[Node], *, is_wanted: bool, is_lo
         return "unknown"
     if not nodes:
         return "down" if is_wanted else "stopped"
-    if pending := PENDING.get(found.pending_task):
+    if pending := PENDING_CONDITIONS.get(found.pending_task):
         return pending
     if found.failed:
         return "failed"

@@ -14,8 +14,8 @@ from manage.frontend.actions.move_destinations import promoted_nodes
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice as Button
 from manage.frontend.view_models.action_buttons import row_buttons
-from manage.frontend.view_models.state_keywords import SERVICE_STATES, resource_state
-from manage.status.display_words import BUSY, OFF, ShownState, node_names, shown_service, shown_state
+from manage.frontend.view_models.state_keywords import resource_state
+from manage.status.display_words import BUSY, OFF, STATE_WORDS, ShownState, node_names, shown_service, shown_state
 from manage.status.failures import FailureCount, failure_counts
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, ResourceView
@@ -198,7 +198,7 @@ def service_row(service: Service) -> Row:
     where = f"{len(nodes)} nodes" if len(nodes) > _NODES_MAX else ", ".join(nodes)
     notes = () if service.state == "runs" else tuple(filter(None, (service.text, service.cause)))
     label = f"service with {', '.join(others)}" if others else ""
-    state = SERVICE_STATES[service.state]
+    state = STATE_WORDS[service.state].keyword
     return Row(
         service.name, service.name, "service", label, state, shown.level, where, nodes, notes, (), 0, shown.label
     )

@@ -6,13 +6,10 @@ from typing import NamedTuple
 
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import ResourceStates
-from manage.status.display_words import BUSY, OFF, ShownState, node_names
+from manage.status.display_words import OFF, URGENCY, ShownState, node_names
 from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_finding import RISK, WELL, WRONG
+from manage.status.health_finding import RISK, WELL
 from pengine.explain.availability_types import Service
-
-URGENCY = {WRONG: 0, BUSY: 0, RISK: 1, OFF: 2, WELL: 2}
-"""A sort key for each display level that puts problems first."""
 
 
 class Readiness(NamedTuple):

@@ -1,25 +1,18 @@
-"""Translates the conditions of `pengine.explain.actual_state` into the values of `Row.state` in the REST API."""
+"""Selects a resource's `Row.state` in the REST API.
+
+Unlike a screen's label, this keyword gives the last recorded state during maintenance, and calls a clone started if it
+runs on every eligible node.
+"""
 
 from __future__ import annotations
 
-from manage.status.display_words import BUSY, LEVELS, OFF
+from manage.status.display_words import BUSY, CONDITION_WORDS, OFF
 from manage.status.health_finding import RISK, WELL, WRONG
 from manage.status.model import ResourceView
-from pengine.explain.actual_state import PENDING
-from pengine.explain.availability_types import Condition, State
+from pengine.explain.actual_state import PENDING_CONDITIONS
+from pengine.explain.availability_types import Condition
 
-SERVICE_STATES: dict[State, str] = {
-    "down": "Down", "waits": "Waiting", "changing": "Changing", "troubled": "Degraded", "unknown": "Unknown",
-    "runs": "Running", "off": "Stopped",
-}  # fmt: skip
-KEYWORDS: dict[Condition, str] = {
-    "running": "{role}", "degraded": "{role}", "unpromoted": "{role}", "partial": "Started in part",
-    "starting": "Starting", "stopping": "Stopping", "promoting": "Promoting", "demoting": "Demoting",
-    "migrating": "Migrating", "duplicate": "{role} {count} times", "failed": "{role}, failed", "blocked": "Blocked",
-    "unknown": "{role} (UNCLEAN)", "down": "Stopped", "stopped": "Stopped on request",
-}  # fmt: skip
 _URGENCY = (WRONG, BUSY, RISK, WELL, OFF)
-_LEVELS = LEVELS | {"unknown": WRONG}
 
 
 def resource_state(view: ResourceView) -> str:
@@ -30,7 +23,7 @@ def resource_state(view: ResourceView) -> str:
         return "Hidden from you"
     condition, part = _decisive(view)
     role = "Started" if view.children and condition == "running" else part.role
-    return KEYWORDS[condition].format(role=role, count=len(part.nodes))
+    return CONDITION_WORDS[condition].keyword.format(role=role, count=len(part.nodes))
 
 
 def _decisive(view: ResourceView) -> tuple[Condition, ResourceView]:
@@ -47,7 +40,12 @@ def _decisive(view: ResourceView) -> tuple[Condition, ResourceView]:
         needed = len(view.children)
     if not active or len(active) < needed:
         return "partial" if active else "down", view
-    return min(map(_decisive, active), key=lambda found: _URGENCY.index(_LEVELS[found[0]]))
+    return min(map(_decisive, active), key=lambda found: _urgency(found[0]))
+
+
+def _urgency(condition: Condition) -> int:
+    # Here a resource is unknown only if its node is lost, which is critical.
+    return _URGENCY.index(WRONG if condition == "unknown" else CONDITION_WORDS[condition].level)
 
 
 def _last_known(view: ResourceView) -> Condition:
@@ -56,7 +54,7 @@ def _last_known(view: ResourceView) -> Condition:
     if condition == "blocked":
         return condition
     if view.pending:
-        return PENDING[view.pending_task]
+        return PENDING_CONDITIONS[view.pending_task]
     if not any(node.online for node in view.nodes):
         return "unknown"
     if condition not in ("unknown", "failed"):

@@ -14,11 +14,10 @@ from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import rows, service_rows
 from manage.frontend.view_models.services import service_table
-from manage.frontend.view_models.state_keywords import KEYWORDS
-from manage.status.display_words import LEVELS, finding_lines
+from manage.status.display_words import CONDITION_WORDS, STATE_WORDS, finding_lines
 from manage.status.health_finding import UNSEEN, WRONG, Finding
 from manage.status.service_text import sentence
-from pengine.explain.availability_types import Condition
+from pengine.explain.availability_types import STATES, Condition
 from tests.transcripts.pengine.clusters import NOW, read
 
 NODES = "option stonith-enabled=false\nnode n1\nnode n2\nnode n3\n"
@@ -148,6 +147,10 @@ def test_the_sentence_names_the_node_of_an_unavailable_service(case, ending):
     assert sentence(service, NOW, UTC).endswith(ending)
 
 
+def test_each_state_of_a_service_has_words():
+    assert STATE_WORDS.keys() == set(STATES)
+
+
 def test_a_line_begins_with_the_severity():
     found = [Finding.of(WRONG, "nodes.offline", "a"), Finding.of(UNSEEN, "live.not-run", "b")]
     assert finding_lines(found, NOW) == "CRITICAL     a\nNOT CHECKED  b"
@@ -155,5 +158,5 @@ def test_a_line_begins_with_the_severity():
 
 @pytest.mark.parametrize("word", get_args(Condition))
 def test_each_state_has_a_level_and_a_keyword_and_is_defined_in_the_manual(word):
-    assert word in LEVELS.keys() & KEYWORDS.keys()
+    assert word in CONDITION_WORDS
     assert f"`{word}`" in (Path(__file__).parents[3] / "docs/user/crm-mon.md").read_text()
