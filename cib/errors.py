@@ -5,6 +5,7 @@ from __future__ import annotations
 from cib.values.validation_reports import Report
 from cib.values.version import CibVersion
 from ipc import exit_codes
+from ipc.tool_error import Failure
 
 UNWRITABLE_STATE_WARNING = (
     "Repair the disk now. If the state directory is not writable at the next membership change, "
@@ -12,17 +13,14 @@ UNWRITABLE_STATE_WARNING = (
 )
 
 
-class CibError(Exception):
+class CibError(Failure):
     """The base class of CIB errors. An operation that raises one leaves the document unchanged."""
 
     rc = exit_codes.ERROR
     """The exit status for command-line tools (Pacemaker's crm_exit codes)."""
 
     def __init__(self, text: str, details: tuple[str, ...] = ()) -> None:
-        super().__init__(text)
-        self.text = text
-        self.details = details
-        """One human-readable line for each individual problem."""
+        super().__init__(self.rc, text, details)
 
 
 class RefusedError(CibError):

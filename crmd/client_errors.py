@@ -1,16 +1,14 @@
 """The exceptions that the controller's clients raise."""
 
 from ipc import exit_codes
+from ipc.tool_error import Failure
 
 
-class ClientError(Exception):
-    """A request was rejected or failed. `rc` is the exit code that the calling tool should use."""
+class ClientError(Failure):
+    """A request to the controller was rejected or failed."""
 
     def __init__(self, rc: int, text: str, details: tuple[str, ...] = (), cause: str = "") -> None:
-        super().__init__(text)
-        self.rc = rc
-        self.text = text
-        self.details = details
+        super().__init__(rc, text, details)
         self.cause = cause
         """See `crmd.messages.Failed.cause`."""
 

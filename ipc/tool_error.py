@@ -1,4 +1,4 @@
-"""The base exception for errors that end a tool.
+"""The base class of the errors that are reported to users.
 
 This module imports nothing, so that tools called from monitor operations start quickly.
 """
@@ -16,7 +16,11 @@ def is_invalid_character_error(error: Exception) -> bool:
 
 
 class Failure(Exception):
-    """A request failed. `rc` is the tool's exit code, and `details` are additional lines to print."""
+    """A request failed. `rc` is the tool's exit code, and `details` are additional lines to print.
+
+    Catching this class also catches the errors of the CIB and of the controller's client. Catch a subclass to draw a
+    conclusion from an error, for example that the cluster is stopped.
+    """
 
     def __init__(self, rc: int, text: str, details: tuple[str, ...] = ()) -> None:
         super().__init__(text)

@@ -9,7 +9,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.document import Document
-from cib.errors import CibError
 from cib.values.version import ConfigurationVersion, has_gap
 from console.history.cache import FileCache, stamp
 from console.history.node_history_files import Missing, NodeArchive
@@ -141,7 +140,7 @@ def _change_descriptions(archive: NodeArchive, one: ArchivedVersion, memory: Fil
     def compare() -> tuple[str, ...]:
         try:
             return changes_between(configuration(archive, before, memory), configuration(archive, one.file, memory))
-        except Failure, CibError:
+        except Failure:
             return ()  # One file is damaged, which the version's page reports.
 
     return memory.get(_cache_key(archive, one), compare)

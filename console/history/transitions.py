@@ -7,7 +7,6 @@ import re
 from msgspec import Struct
 
 from cib.disk.archived_versions import HEAD_BYTES, head_of
-from cib.errors import CibError
 from cib.values.version import ConfigurationVersion
 from console.history.cache import FileCache
 from console.history.node_history_files import Missing, NodeArchive
@@ -129,5 +128,5 @@ def _changed(before: StoredFile | None, now: StoredFile) -> list[str]:
     try:
         heads = [head_of(read_document(file, HEAD_BYTES)).version for file in (before, now)]
         return [] if heads[0] == heads[1] else list(changes_between(configuration_in(before), configuration_in(now)))
-    except Failure, CibError:
+    except Failure:
         return []

@@ -15,8 +15,6 @@ from posix import _exit
 from typing import NoReturn
 lazy import signal
 
-from cib.errors import CibError
-from crmd.client_errors import ClientError
 from crmsh.invocation.bundle_restrictions import confine
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
@@ -342,9 +340,7 @@ def _run_body(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     except Exception as error:
         if is_invalid_character_error(error):
             return call.fail(exit_codes.DATA_ERROR, (f"{name}: invalid input: {INVALID_CHARACTER_MESSAGE}",))
-        if not isinstance(error, (CibError, ClientError)):
-            raise
-        return call.fail(error.rc, (f"{name}: {error.text}", *error.details))
+        raise
     if call.as_xml and not call.whole:
         return call.fail(code, ())
     return code

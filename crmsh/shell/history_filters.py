@@ -8,7 +8,6 @@ import time
 
 from msgspec import Struct
 
-from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Names, Value
@@ -149,7 +148,7 @@ def _configured_names(history: HistoryBrowser) -> tuple[list[str], list[str]]:
     for path in (node.cib for node in history.source.nodes if node.cib):
         try:
             copy = read_copy(FileBackend(str(path)))
-        except Failure, CibError:
+        except Failure:
             continue
         return sorted(copy.all_node_names()), copy.names(*RESOURCES)
     return [], []

@@ -12,7 +12,6 @@ from datetime import datetime
 import msgspec
 from msgspec import Struct
 
-from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
 from crmd.incidents.records import Incident
 from crmsh.invocation.json_output import json_text
@@ -148,7 +147,7 @@ def _run_query(session: ShellSession, command: str, arguments: list[str]) -> _In
         except ValueFormatError as error:
             raise CommandError(f"--since: {error}") from None
     nodes: list[str] = []
-    with suppress(Failure, CibError):
+    with suppress(Failure):
         nodes = known_nodes(session.backend) if source.live and session.backend.live else []
     told = account.gather(source, nodes, int(since * 1000), int((history.until or now) * 1000))
     for node, why in told.missing.items():
@@ -169,7 +168,7 @@ def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
     """
     kept = next((node.cib for node in source.nodes if node.cib is not None), None)
     for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
-        with suppress(Failure, CibError):
+        with suppress(Failure):
             if read is not None:
                 found = read_status_with_services(read()).services
                 return {name: s.name for s in found for name in (*s.resources, *(part.name for part in s.parts))}

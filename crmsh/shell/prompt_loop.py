@@ -7,8 +7,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, TextIO, cast
 
-from cib.errors import CibError
-from crmd.client_errors import ClientError
 from crmsh.levels.framework.command_framework import Quit, ShellSession
 from crmsh.levels.framework.command_lookup import is_edit, split_pipe
 from crmsh.levels.framework.dispatch import leave_all, run_line
@@ -97,7 +95,7 @@ class PromptLoop:
         """Make the next request reconnect, because the controller may have restarted while the user was typing."""
         backend = self._session.backend
         if backend.live and client.names_server():  # a new login may need the password, so keep a working connection
-            with suppress(Failure, ClientError):
+            with suppress(Failure):
                 backend.client().state()
                 return
         if backend.live:
@@ -108,7 +106,7 @@ class PromptLoop:
         session.failed = False
         if self._may_be_outdated and session.has_copy and is_edit(session.path[-1], line):
             self._may_be_outdated = False
-            with suppress(Failure, CibError):  # Editing continues while the cluster is unreachable.
+            with suppress(Failure):  # Editing continues while the cluster is unreachable.
                 change_review.catch_up(session)
         command, program = split_pipe(session.path[-1], line)
         succeeded = run_line(session, line) if program is None else self._run_into(command, program)

@@ -6,7 +6,7 @@ import sys
 
 import msgspec
 
-from crmd.client import Client, ClientError
+from crmd.client import Client
 from host.restarting.cluster_facts import gather, member_trials
 from host.restarting.risks import restart_risks
 from ipc.files.node_directories import NodeDirectories
@@ -26,7 +26,7 @@ def main(subject: str) -> int:
                 answer = restart_risks(gather(client), [client.state().node], with_corosync=False)
             else:
                 answer = member_trials(client)
-    except (ClientError, Failure) as error:
+    except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc
     sys.stdout.buffer.write(msgspec.json.encode(answer))

@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 from cib.document import Document
+from cib.errors import CibError
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
 from cib.requests import Request
@@ -66,7 +67,7 @@ def _answer(call: ToolCall) -> int:
     try:
         return _execute(call)
     except Failure as error:
-        if not call.as_xml or isinstance(error, BackendError):
+        if not call.as_xml or isinstance(error, BackendError | CibError):
             raise
         # Keep a multi-line message in a single XML error element.
         sys.stdout.write(finish(call.root, error.rc, [f"{TOOL.name}: {error.text}"]))

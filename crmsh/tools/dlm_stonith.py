@@ -70,7 +70,7 @@ def _answer(call: ToolCall) -> int:
     try:
         client = open_backend().client()
         _ensure_fenced(client, _name_of(node), failed_at)
-    except (ClientError, Failure) as error:
+    except Failure as error:
         syslog.openlog(TOOL.name, syslog.LOG_PID, syslog.LOG_DAEMON)
         syslog.syslog(
             syslog.LOG_ERR, f"node {node} is not confirmed as fenced, so its DLM locks stay blocked: {error.text}"

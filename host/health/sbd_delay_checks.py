@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from cib.configuration import cluster_options, voters
 from cib.document import Document
-from crmd.client import Client, ClientError
+from crmd.client import Client
 from host.install.sbd_unit import START_S_DEFAULT, start_timeout_s
 from host.sbd.timing import read_layout
 from ipc.files.optional_files import text_or_empty
@@ -34,7 +34,7 @@ def about_local_delays(document: Document, node: str) -> Iterator[Finding]:
     try:
         with Client.connect() as client:
             timeline = timeline_of(document, read_layout(document), longest_wait(client.disks().sbd or {}))
-    except (ClientError, Failure) as error:
+    except Failure as error:
         yield Finding.of(UNSEEN, "fencing.sbd-not-run", "the SBD delays on {} were not checked", error.text)
         return
     yield from about_delays(timeline, voters(document), node, settings)

@@ -13,7 +13,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
-from crmd.client import ClientError
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
 from host.joining.inviting_node_session import JoinSession
@@ -107,7 +106,7 @@ class JoinListener:
             # Without an answer, the new machine would suspect its firewall.
             _log(f"{name} ({visitor.address}): {format_os_error(error)}")
             visitor.answer(Refused(f"the join failed on {local_node_name()}: {format_os_error(error)}"))
-        except (Failure, ClientError) as error:
+        except Failure as error:
             _log(f"{name} ({visitor.address}): {error.text}")
             visitor.answer(Refused(" ".join((error.text, *error.details))))
         finally:
@@ -128,7 +127,7 @@ class JoinListener:
         try:
             if isinstance(visit, JoinSession):
                 visit.end()
-        except (Failure, ClientError) as error:
+        except Failure as error:
             _log(error.text)
         finally:
             with self._one:

@@ -10,7 +10,6 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from crmd.client import ClientError
 from host.health.upgrade.on_nodes import obstacles
 from host.rolling_restart import checks, maintenance, run_state, service
 from host.rolling_restart.prediction import NodePlan, predict
@@ -120,7 +119,7 @@ def start(backend: Backend, run: Run) -> None:
             with run_state.locked():  # The coordinator of an aborted run may still be exiting.
                 _save_as_running(backend, run, f"the rolling {run.verb} has started")
             service.start()
-        except Failure, ClientError, OSError:
+        except Failure, OSError:
             backend.apply(record.erase(run.key))
             raise
 

@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from cib.errors import CibError
 from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.running_drill_record import START_EVERY_MS, begin_standby, end_standby
@@ -38,7 +37,6 @@ REPORT_WAIT_S = 10
 """A wait is reported after this long, and its changing reasons at most this often."""
 EVENTS_MAX = 2000
 """Waits are no longer reported once a run has this many events."""
-_ERRORS = (Failure, ClientError, CibError)
 
 
 class Coordinator:
@@ -72,7 +70,7 @@ class Coordinator:
         step = f"the step '{run.phase}' of {run.node}"
         reason = f"{step} timed out after {human_duration(run.timeout_s)}: {self._waiting_for}"
         if run.phase == "drain":
-            with suppress(*_ERRORS):
+            with suppress(Failure):
                 self._roll_back(reason)
                 return
         self._end("stopped", reason)
@@ -82,13 +80,13 @@ class Coordinator:
         job = node_jobs.poll(run) if run.phase in ("update", "restart") else None
         try:
             seen = self._observe()
-        except _ERRORS:
+        except Failure:
             seen = None
             self._reconnect()
         act, reason = decide(run, seen, job)
         try:
             self._perform(act, reason)
-        except _ERRORS as error:
+        except Failure as error:
             run_state.save(run)  # If saving was what failed, the process must end rather than act on unsaved state.
             self._reconnect()
             self._wait(error.text)
@@ -337,7 +335,7 @@ class Coordinator:
         run_state.save(self._run)
 
     def _end(self, state: State, problem: str = "") -> None:
-        with suppress(*_ERRORS):
+        with suppress(Failure):
             if state == "stopped" and self._run.no_downtime and maintenance.is_held(self._backend.parsed()):
                 problem += ". The cluster stays in maintenance mode, and recovers no service"
         self._run.state, self._run.problem = state, problem

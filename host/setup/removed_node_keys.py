@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from cib.catalogue.effective_options import EffectiveOptions
 from cib.configuration import cluster_options, voters
-from crmd.client import ClientError
 from heartbeat.config.corosync_conf import BadConf, parse
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.corosync import config_files
@@ -30,7 +29,7 @@ def lock_out(context: ProcedureContext, names: list[str]) -> None:
             rotate_keys(context)
             context.info(f"the cluster key was rotated, so {removed} cannot rejoin")
             return
-    except (ClientError, Failure) as error:
+    except Failure as error:
         obstacle = "; ".join((error.text, *error.details))
     context.warning(
         f"the cluster key on {removed} is still valid, and was not rotated: {obstacle}. Before you power on {removed}, "

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Literal
 
+from cib.errors import CibError
 from cib.tree.xml import Element, to_line, without_status
 from cib.values.attribute_names import base_name
 from cib.values.validation_reports import Report
+from crmd.client_errors import ClientError
 from ipc import exit_codes
 from ipc.change_intent import Intent, intending
 from ipc.tool_error import Failure
@@ -217,6 +219,8 @@ class ApplyRun(Dialogue):
         change = None if review is None else review.change
         try:
             failures = self._await_services(review, watch)
+        except CibError, ClientError:
+            raise  # The state of the services is unknown, which does not justify a rollback.
         except Failure as error:
             failures = [error.text]
         details = (*(each.text for each in self.result.down), *failures)

@@ -6,8 +6,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
-from cib.errors import CibError
-from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.tool_error import Failure
 from manage.actions import wait_idle
@@ -44,7 +42,7 @@ def reporting_outcome(session: ShellSession, level: str) -> Iterator[None]:
     if session.wait and session.backend.live:
         _await_outcome(session, watch, level)
     elif watch is not None and len(watch.data) <= REPORTED_BYTES_MAX:
-        with suppress(Failure, CibError):  # the command has succeeded, and this report is optional
+        with suppress(Failure):  # the command has succeeded, and this report is optional
             _report_briefly(session, watch)
 
 
@@ -78,7 +76,7 @@ def _report_briefly(session: ShellSession, watch: ChangeWatch) -> None:
         session.info(f"the cluster will {sentence}")
     try:
         session.backend.client().wait_idle(BRIEF_WAIT_MS)
-    except ClientError, Failure:
+    except Failure:
         if plans:
             session.info("the cluster is still working: run 'crm status' to see the progress, or use -w to wait for it")
         return

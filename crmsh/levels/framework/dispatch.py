@@ -6,8 +6,6 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
-from cib.errors import CibError
-from crmd.client_errors import ClientError
 from crmsh.levels.framework.command_framework import (
     CHANGE_OPTIONS,
     DRY_RUN_OPTIONS,
@@ -61,7 +59,7 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
         session.error(str(error), LanguageError("", "", line, error.column, error.column + 1).pointer())
     except LanguageError as error:
         session.error(str(error), error.pointer())
-    except (Failure, CibError, ClientError) as error:
+    except Failure as error:
         session.error(error.text, error.details)
     except OSError as error:
         session.error(format_os_error(error))

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
-from cib.errors import CibError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.dispatch import check_skill_level
@@ -41,7 +40,7 @@ def _unsupported_agents(session: ShellSession) -> list[str]:
         return unsupported_agents(session.read_cib())
     try:
         return unsupported_agents(stored_document(NodeDirectories.from_environment()).root)
-    except (Failure, CibError, OSError) as error:
+    except (Failure, OSError) as error:
         session.warning(f"the agents were not checked: {error}")
         return []
 

@@ -59,7 +59,7 @@ def current_failover(
         now = int(time.time())
         observed = Observed(facts, setups=examine_nodes(document, facts, now), shows_output=True)
         return tuple(assess_failover(document, status.services, observed, now))
-    except ClientError, CibError, Failure:
+    except Failure:
         return ()
 
 
@@ -99,13 +99,13 @@ def _current_replicas(backend: Backend) -> Sequence[ReplicaStatus]:
         document, now = backend.parsed(), int(time.time())
         readings = query_instances(document)
         return list(replica_statuses(read_status(document), lambda: cluster_of(document, now), readings, now))
-    except ClientError, CibError, Failure:
+    except Failure:
         return ()
 
 
 def risks_on_node(backend: Backend, node: str) -> Sequence[str]:
     """Return a warning for each running service that a new member is not ready to take over."""
-    with suppress(ClientError, Failure):
+    with suppress(Failure):
         if not any(each.is_served for each in read_status_with_services(backend.parsed()).services):
             return ()
         backend.client().wait_idle(_JOIN_IDLE_MS)

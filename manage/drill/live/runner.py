@@ -178,7 +178,7 @@ class Drill:
                 self._tell(step)
             told = len(course.steps)
             for act in acts:
-                with suppress(Failure, CibError):  # The next step requests the action again.
+                with suppress(Failure):  # The next step requests the action again.
                     self._do(act)
             has_checked = sight is not None and sight.is_idle and self._replication.is_needed
             time.sleep(max(REPLICATION_S if has_checked else POLL_S, POLL_BACKOFF_FACTOR * looked_s))
@@ -196,7 +196,7 @@ class Drill:
             status = read_status_with_services(document)
             fencings = tuple(each for each in client.fence_history() if each not in self._earlier_fencings)
             replicas = check_replication(document, is_live=True) if is_idle and self._replication.is_needed else []
-        except Failure, ClientError, CibError:
+        except Failure:
             with suppress(Failure):
                 self._backend.client().close()
             self._backend = LiveBackend(ANSWER_S)
@@ -280,7 +280,7 @@ class Drill:
         """Return the incidents that the local node has recorded since the drill began, or None on error."""
         try:
             account = decode_incidents(self._backend.client().incidents(self._mark.origin, self._since))
-        except Failure, ClientError:
+        except Failure:
             return None
         if not isinstance(account, NodeIncidents):
             return None

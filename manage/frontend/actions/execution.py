@@ -10,7 +10,7 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.requests import Request, Write
 from cib.tree.xml import parse_xml
-from crmd.client import Client, ClientError
+from crmd.client import Client
 from crmd.messages import WritesTried
 from ipc import exit_codes
 from ipc.change_intent import Intent, current_intent, intending
@@ -108,8 +108,8 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: KeepChange
         else:
             _work(backend, job, kind, keep, backend.read())
             state = DONE
-    except (Failure, LanguageError, CibError, ClientError) as error:
-        for detail in error.details if isinstance(error, Failure | ClientError) else ():
+    except (Failure, LanguageError) as error:
+        for detail in () if isinstance(error, CibError | LanguageError) else error.details:
             job.add_message(detail)
         job.add_message(str(error))
         if isinstance(error, MoveUndone):
