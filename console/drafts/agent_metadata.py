@@ -84,11 +84,8 @@ def _fetch_metadata(backend: Backend, name: str) -> bytes:
     """Fetch an agent's metadata from the cluster. Raises Failure."""
     if not backend.live:
         raise Failure(exit_codes.NO_SUCH, f"there is no agent '{name}' on this machine")
-    try:
-        with backend.client() as client:
-            return client.metadata(name)
-    except ClientError as error:
-        raise Failure(error.rc, error.text) from None
+    with backend.client() as client:
+        return client.metadata(name)
 
 
 def all_agents() -> list[str]:

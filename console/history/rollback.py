@@ -22,7 +22,6 @@ from manage.actions.undo import (
     with_current_secrets,
 )
 from manage.cib_backend import Backend
-from manage.common.error_conversion import cib_errors_as
 from manage.configuration.precommit_checks import CheckPolicy
 from manage.configuration.recorded_changes import RecordedChange
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
@@ -65,8 +64,7 @@ def clashes(found: Documents, current: bytes, later: Sequence[Version]) -> list[
     if not found.before:
         return []
     before, after = _texts(found, current)
-    with cib_errors_as(Failure):
-        names = [name for clash in undo_conflicts(current, before, after) for name in conflicting_names(clash)]
+    names = [name for clash in undo_conflicts(current, before, after) for name in conflicting_names(clash)]
     return [InTheWay(name, [one for one in later if _is_about(one, name)]) for name in names]
 
 

@@ -19,7 +19,6 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from ipc.transport.blocking_client import DaemonUnreachable
 from manage.cib_backend import Backend, LiveBackend
-from manage.common.error_conversion import client_errors_as
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.view_models.write_restrictions import RestrictedSnapshots
 
@@ -73,8 +72,7 @@ class UserConnector:
 def _open() -> socket.socket:
     """Return a Unix socket that leads to the controller. Raises Failure."""
     if names_server():
-        with client_errors_as(Failure):
-            secured = log_in()
+        secured = log_in()
         near, far = socket.socketpair()
         threading.Thread(target=_relay, args=(secured, far), daemon=True).start()
         return near

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from cib.configuration import voters
 from cib.disk.startup_recovery import file_errors
 from cib.document import Document
-from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.property_requests import set_property
 from cib.requests import Request
@@ -92,10 +91,7 @@ def plan_restore(backup: Backup, here: Machine, moved: Mapping[str, str], source
 
 
 def _document(cib: bytes, source: str) -> Document:
-    try:
-        document = Document.from_bytes(cib, source)
-    except CibError as error:
-        raise Failure(error.rc, error.text, error.details) from None
+    document = Document.from_bytes(cib, source)
     if errors := file_errors(document, cib, validate, source):
         text = f"{source} is not a valid configuration for this version"
         raise Failure(exit_codes.CONFIG, text, tuple(f"  {report.sentence()}" for report in errors))

@@ -25,7 +25,6 @@ from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.actions.cluster_lock import require_change_allowed
 from manage.actions.watchdog_fencing import relied_on
-from manage.common.error_conversion import client_errors_as
 
 ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 NAME_PATH = "totem.cluster_name"
@@ -90,8 +89,7 @@ class Rollout:
 
         If `leaving` names a node, assume that it has stopped by then.
         """
-        with client_errors_as(Failure):
-            node_ids, document = self._client.state().node_ids, Document.from_bytes(self._client.query())
+        node_ids, document = self._client.state().node_ids, Document.from_bytes(self._client.query())
         rings = {node: ring for node, ring in self.rings.items() if node != leaving}
         cluster = RunningCluster(rings, dict(node_ids), relied_on(document, self._seen.members))
         with local_corosync.conf_errors_as_failure():
@@ -316,8 +314,7 @@ class Rollout:
             raise Failure(exit_codes.TIMEOUT, text, said)
 
     def _request(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
-        with client_errors_as(Failure):
-            return self._client.change_files(change, trial=trial)
+        return self._client.change_files(change, trial=trial)
 
     @staticmethod
     def _parsed(text: str) -> Section:

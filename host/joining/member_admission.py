@@ -33,7 +33,6 @@ from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.nodes import add_node, change_attribute, node_element, set_attribute
 from manage.actions.watchdog_devices import recorded_driver
 from manage.cib_backend import LiveBackend
-from manage.common.error_conversion import client_errors_as
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.reader import read_status
 
@@ -171,8 +170,7 @@ class MemberAdmission:
     def bury(self, name: str) -> None:
         """Mark an unclean node as fenced, after the administrator has confirmed that its old machine is powered off."""
         if any(node.name == name and node.unclean for node in read_status(self._backend.parsed()).nodes):
-            with client_errors_as(Failure):
-                self._backend.client().confirm_fenced(name)
+            self._backend.client().confirm_fenced(name)
 
     def enlist(
         self, name: str, addresses: Sequence[tuple[LinkOffer, str]], *, force: bool, trial: bool = False
@@ -196,8 +194,7 @@ class MemberAdmission:
             retry(lambda: self._change(RemoveNode(name, addresses=self._enlisted.get(name, ()))), GONE_S_MAX, 1)
 
     def _change(self, change: FileChange, *, trial: bool = False) -> None:
-        with client_errors_as(Failure):
-            problems = self._backend.client().change_files(change, trial=trial).problems
+        problems = self._backend.client().change_files(change, trial=trial).problems
         if problems:
             raise Failure(exit_codes.ERROR, "not every member can update its ha.cf:", problems)
 

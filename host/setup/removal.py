@@ -314,7 +314,7 @@ def _is_removable_via_cluster(context: ProcedureContext, name: str) -> bool:
         context.backend.client().change_files(RemoveNode(name, ends=True), trial=True)
     except ClientError as error:
         if error.rc != exit_codes.UNAVAILABLE:
-            raise ProcedureError(error.text, error.details, error.rc) from None
+            raise
         return False
     return True
 

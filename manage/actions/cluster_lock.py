@@ -33,7 +33,6 @@ from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from manage.actions import rolling_restart_record
 from manage.cib_backend import Backend
-from manage.common.error_conversion import client_errors_as
 
 PREFIX = "membership-lock-"
 """The start of a claim's attribute name, which 1.2 uses too. The value is `[ORIGIN@]TIME PURPOSE`."""
@@ -72,9 +71,8 @@ def locked(
 
 def require_change_allowed() -> None:
     """Raise Failure if the enclosing `locked` block runs during a drill or a rolling restart."""
-    with client_errors_as(Failure):
-        if (lock := _held.get()) is not None:
-            lock.reject_recorded_holder()
+    if (lock := _held.get()) is not None:
+        lock.reject_recorded_holder()
 
 
 @contextmanager
@@ -133,12 +131,11 @@ def _is_running_member() -> bool:
 
 def _wait(attempt: Callable[[], str], notify: Callable[[str], None]) -> None:
     announced = ""
-    with client_errors_as(Failure):
-        while holder := attempt():
-            if holder != announced:
-                notify(f"waiting for {holder}")
-            announced = holder
-            pause()
+    while holder := attempt():
+        if holder != announced:
+            notify(f"waiting for {holder}")
+        announced = holder
+        pause()
 
 
 def pause() -> None:

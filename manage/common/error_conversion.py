@@ -1,4 +1,4 @@
-"""Context managers that convert the errors of lower layers to `Failure` or one of its subclasses."""
+"""Context managers that convert the errors of lower layers to the class that their callers catch."""
 
 from __future__ import annotations
 

@@ -24,7 +24,6 @@ from ipc.files.atomic_write import read_whole
 from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
-from manage.common.error_conversion import client_errors_as
 from manage.configuration.changed_objects import touched_names
 from manage.configuration.load_files import load_xml
 from manage.configuration.recorded_changes import RecordedChange, last_change
@@ -99,8 +98,7 @@ def _read_version(backend: Backend, directory: Path, entry: ChainEntry) -> bytes
         if is_version(data := read_archived(directory, str(entry.version)), entry):
             return data
     reasons = []
-    with client_errors_as(Failure):
-        state = backend.client().state()
+    state = backend.client().state()
     for node in (each for each in state.members if each != state.node):
         try:
             if is_version(data := _fetch_version(backend, node, str(entry.version)), entry):

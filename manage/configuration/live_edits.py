@@ -106,11 +106,8 @@ def pending_edit(backend: Backend, name: str = "") -> LiveEdit:
     """Return this node's only pending edit, or the one in the file `name`. Raises Failure and BackendError."""
     if not backend.live or controller_connection.is_remote():
         raise Failure(exit_codes.USAGE, "this command requires the live CIB on the node whose cib.xml was edited")
-    try:
-        paths = [Path(each.path) for each in reversed(backend.client().divergences()) if each.edit == "pending"]
-        state = backend.client().state()
-    except ClientError as error:
-        raise Failure(error.rc, error.text) from error
+    paths = [Path(each.path) for each in reversed(backend.client().divergences()) if each.edit == "pending"]
+    state = backend.client().state()
     if not paths:
         others = [
             node for each in state.topics if each.code == CIB_EDIT for node in each.subjects if node != state.node

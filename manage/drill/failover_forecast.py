@@ -17,8 +17,6 @@ from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.configuration import cluster_options
 from cib.document import Document
 from cib.values.scalars import node_name_key
-from ipc.tool_error import Failure
-from manage.common.error_conversion import cib_errors_as
 from manage.common.suggested_fix import Remedy, advise
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.drill import remediation_advice
@@ -155,7 +153,7 @@ class Forecaster:
         """
         self._document, self._evidence, self._now = document, evidence, now
         options = cluster_options(document)
-        with cib_errors_as(Failure), paused_gc():
+        with paused_gc():
             state = state or unpack_once(document.root, process_zone(), as_run=is_of_pacekeeper(document.root))
             self.rehearsal = FailoverSimulation(state, now, options.node_action_limit)
         self._cluster = cluster = self.rehearsal.cluster

@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from cib.access.user_permission_summary import Part
 from cib.document import Document
-from cib.errors import CibError
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
 from heartbeat.messages import Status
@@ -200,8 +199,6 @@ def _reading(path: Path, name: str, zone: tzinfo, *, masked: bool = False) -> Lo
     try:
         document = Document.from_bytes(data, str(path))
         at = saved_input(path, "").at
-    except CibError as error:
-        raise Failure(error.rc, error.text, error.details) from None
     except OSError as error:
         raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
     read_only = "reports are read-only" if masked else ""

@@ -16,7 +16,6 @@ from ipc.tool_error import Failure
 from manage.actions.move_constraints import leftovers
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.common.error_conversion import cib_errors_as
 from manage.common.suggested_fix import Remedy
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
@@ -135,7 +134,7 @@ class Snapshot:
     def _state(self) -> ClusterState:
         """Return the CIB unpacked as scheduler input. Raises Failure."""
         document = self.reading.document
-        with cib_errors_as(Failure), paused_gc():
+        with paused_gc():
             if self.reading.state is not None:
                 return self.reading.state()
             if self.is_outline:  # Without their histories, the resources would appear to be stopped.

@@ -104,7 +104,7 @@ def _ask_members(nodes: Iterable[str], since: int) -> dict[str, NodeIncidents | 
             names = list(dict.fromkeys((*client.state().members, *nodes)))
     except ClientError as error:
         if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
-            raise Failure(error.rc, error.text) from error
+            raise
         return None
     return map_nodes(lambda name: _ask(name, since), names)
 

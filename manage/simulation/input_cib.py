@@ -12,7 +12,6 @@ from cib.tree.xml import Element, add_element, parse_cib
 from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.common.error_conversion import cib_errors_as
 
 _SHOWN_MAX = 20
 """The maximum number of validation errors to show."""
@@ -27,9 +26,8 @@ def read_document(name: str, data: bytes) -> tuple[Element, list[str]]:
 
     Raises Failure if the CIB is invalid.
     """
-    with cib_errors_as(Failure):
-        root = parse_cib(data, name)
-        reports = validate_root(root)
+    root = parse_cib(data, name)
+    reports = validate_root(root)
     errors = [report for report in reports if report.severity == "error"]
     if errors:
         sentences = [report.sentence() for report in located(errors[:_SHOWN_MAX], root, data, name)]

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from cib.configuration import voters
-from crmd.client import ClientError
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, with_confirmation_flags
@@ -269,10 +268,7 @@ def _objection_to_active_node(files: ResourceFiles) -> str:
 def _plan(session: ShellSession, name: str, node: str, found: Sequence[Difference]) -> CopyPlan:
     found = [each for each in found if each.can_copy or not each.is_harmless]
     plan = plan_copy(found)
-    try:
-        return plan_copy(found, files_in_use(session.backend, name, node)) if plan.changes else plan
-    except ClientError as error:
-        raise CommandError(error.text, error.details, error.rc) from None
+    return plan_copy(found, files_in_use(session.backend, name, node)) if plan.changes else plan
 
 
 def _copy(session: ShellSession, name: str, node: str, changes: Sequence[Difference], result: CopiedFiles) -> bool:
@@ -298,10 +294,7 @@ def _parse(usage: str, arguments: list[str]) -> tuple[str, list[str], str]:
 def _inspect(
     session: ShellSession, name: str, nodes: Sequence[str] | None, source: str, *, with_accepted: bool = False
 ) -> ResourceFiles:
-    try:
-        return inspect_files(session.backend, name, nodes, source, with_accepted=with_accepted)
-    except ClientError as error:
-        raise CommandError(error.text, error.details, error.rc) from None
+    return inspect_files(session.backend, name, nodes, source, with_accepted=with_accepted)
 
 
 def _require_nodes(files: ResourceFiles, name: str) -> None:

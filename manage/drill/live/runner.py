@@ -13,7 +13,6 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from cib.configuration import bundle_nodes, cluster_options, nodes
-from cib.errors import CibError
 from crmd import running_drill_record
 from crmd.client import Client, ClientError
 from crmd.incidents.records import Incident, Step
@@ -29,7 +28,6 @@ from manage.actions import cluster_lock
 from manage.actions.fence_device_checks import FencingTest, check_all_devices
 from manage.cib_backend import Backend, LiveBackend
 from manage.common.atomic_files import write_atomically
-from manage.common.error_conversion import client_errors_as
 from manage.drill.forecast_inputs import Evidence, gather, with_readings
 from manage.drill.live import node_control
 from manage.drill.live.client_probes import ProbeRunner, plan_probes, verify_probes
@@ -73,24 +71,21 @@ def prepare(
 
     Test the fencing devices unless they passed a recent test. Raises Failure.
     """
-    try:
-        client = backend.client()
-        cluster_lock.reject_unfinished(backend.parsed())
-        cluster_lock.wait_until_free(tell)
-        if reason := unsupported(backend.parsed(), kind, node, client.state().node):
-            raise Failure(exit_codes.ERROR, "cannot start the drill:", (f"  {reason}",))
-        evidence = replace(gather(backend, replication=False), failover=failover)
-        test = recent_fencing_test(backend, evidence, tell)
-        is_reached = node in client.state().members
-        way = node_control.plan_rejoin(kind if is_reached else "move", node)
-        with suppress(ClientError):
-            client.wait_idle(IDLE_MS)
-        state, document = client.state(), backend.parsed()
-        standby = next((each.attributes.get("standby") for each in nodes(document) if each.uname == node), None)
-        mark = DrillMark(secrets.token_hex(4), kind, node, user, state.node, int(time.time()), standby or "off")
-        ready = readiness(document, state, with_readings(evidence, document), test, mark)
-    except (ClientError, CibError) as error:
-        raise Failure(error.rc, error.text, error.details) from error
+    client = backend.client()
+    cluster_lock.reject_unfinished(backend.parsed())
+    cluster_lock.wait_until_free(tell)
+    if reason := unsupported(backend.parsed(), kind, node, client.state().node):
+        raise Failure(exit_codes.ERROR, "cannot start the drill:", (f"  {reason}",))
+    evidence = replace(gather(backend, replication=False), failover=failover)
+    test = recent_fencing_test(backend, evidence, tell)
+    is_reached = node in client.state().members
+    way = node_control.plan_rejoin(kind if is_reached else "move", node)
+    with suppress(ClientError):
+        client.wait_idle(IDLE_MS)
+    state, document = client.state(), backend.parsed()
+    standby = next((each.attributes.get("standby") for each in nodes(document) if each.uname == node), None)
+    mark = DrillMark(secrets.token_hex(4), kind, node, user, state.node, int(time.time()), standby or "off")
+    ready = readiness(document, state, with_readings(evidence, document), test, mark)
     asked, failing = verify_probes(
         plan_probes(document, ready.services, commands, {each.service for each in ready.loss.fates})
     )
@@ -138,8 +133,7 @@ class Drill:
         self._since = self._now()
         # A clock that was ahead leaves records that are dated in the future, so time cannot identify new records.
         self._earlier_incidents = {each.began for each in self._read_incidents() or ()}
-        with client_errors_as(Failure):
-            self._earlier_fencings = set(self._backend.client().fence_history())
+        self._earlier_fencings = set(self._backend.client().fence_history())
 
     def abort(self, why: str) -> None:
         """Request that the drill be aborted and rolled back. This is safe to call from a signal handler."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.change.review import Review
-from manage.common.error_conversion import cib_errors_as
 from manage.frontend.actions.approval import Approval, checksums
 from manage.frontend.actions.definitions import Order, ProgressCallback, ProgressDialogue
 from manage.frontend.actions.preview import Preview, approval_of, configuration_version, with_review
@@ -25,8 +24,7 @@ class JobDialogue(ProgressDialogue):
         version = configuration_version(review.change.base)
         if self._approval is None or version == self._approval.configuration:
             return
-        with cib_errors_as(Failure):
-            current = with_review(Preview(Order(""), "", "", (), (), (), (), ()), review, review.effects)
+        current = with_review(Preview(Order(""), "", "", (), (), (), (), ()), review, review.effects)
         if self._approval.objection_to(approval_of(current, version)):
             text = "nothing was changed, because another change was made after the preview: preview it again"
             raise Failure(exit_codes.TRY_AGAIN, text)

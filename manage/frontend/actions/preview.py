@@ -14,7 +14,6 @@ from ipc.access.secret_masking import PATTERNS
 from ipc.tool_error import Failure
 from manage.change.operation import ChangeRejected, reject_fencing
 from manage.change.review import Review
-from manage.common.error_conversion import cib_errors_as
 from manage.configuration.agents_check import AgentSource
 from manage.configuration.precommit_checks import CheckPolicy
 from manage.configuration.sections import configuration_in
@@ -89,7 +88,7 @@ def name_of_cluster(snapshot: Snapshot) -> str:
 def preview(snapshot: Snapshot, order: Order, kind: ActionDefinition) -> Preview:
     """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
     require_memory(snapshot.reading.size, command_of(order, kind))
-    with cib_errors_as(Failure), paused_gc():
+    with paused_gc():
         return _preview(snapshot, order, kind)
 
 

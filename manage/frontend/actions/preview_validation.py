@@ -35,7 +35,7 @@ async def checked(found: DryRunResult, connect: Callable[[], Awaitable[Backend]]
         if error is None:
             return found.shown
         if error.rc in _VERDICTS:
-            raise Failure(error.rc, error.text, error.details)
+            raise error
     preview = found.shown.preview
     return replace(found.shown, preview=replace(preview, notes=(*preview.notes, NOT_CHECKED)))
 
