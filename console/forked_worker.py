@@ -114,9 +114,8 @@ def _work(work: Callable[[], object], answering: int) -> NoReturn:
         try:
             answer = _FOUND + msgspec.msgpack.encode(work())
         except Failure as error:
-            answer = _REFUSED + msgspec.msgpack.encode(_Refusal(error.rc, error.text, tuple(error.details)))
-        except LanguageError as error:
-            answer = _REFUSED + msgspec.msgpack.encode(_Refusal(exit_codes.DATA_ERROR, str(error), ()))
+            details = () if isinstance(error, LanguageError) else tuple(error.details)
+            answer = _REFUSED + msgspec.msgpack.encode(_Refusal(error.rc, error.text, details))
         with open(answering, "wb") as file:
             file.write(answer)
     except Exception:

@@ -12,7 +12,6 @@ from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
 from console.drafts.store import Drafts
 from console.drafts.text_editing import lines_of, replace_from_text
 from ipc.tool_error import Failure
-from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.masked_secrets import owner_of
 from manage.configuration.object_sort_order import as_loaded
 from manage.configuration.sections import configuration_in
@@ -64,7 +63,7 @@ def restore_draft(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) ->
                 wanted.document.set_attribute(place.element, place.attribute, masked)
     try:
         before = _with_objects(now, kept.names, kept.was)
-    except Failure, LanguageError:
+    except Failure:
         before = now  # The original objects depend on something that was deleted.
     draft = Draft(user, now)
     draft.add_stage(before, wanted.cib, "restored from the browser")

@@ -127,10 +127,10 @@ class SessionRequestHandler:
             return Refused(asked.id, _NOT_ADMINISTRATOR, "rights"), None
         try:
             checked = await asyncio.to_thread(wizard_preparation.prepare_wizard, asked.wizard, asked.values)
-        except Failure as error:
-            return Refused(asked.id, "; ".join((error.text, *error.details))[:1000], "cluster"), None
         except (LanguageError, ValueError) as error:
             return Refused(asked.id, str(error)[:1000], "cluster"), None
+        except Failure as error:
+            return Refused(asked.id, "; ".join((error.text, *error.details))[:1000], "cluster"), None
         return Opened(asked.id), in_memory(msgspec.json.encode(checked))
 
     def _switch(self, asked: Switch, session: LoginSession) -> LoggedIn | Refused:

@@ -21,7 +21,6 @@ from manage.actions.edit_configuration import edit, read_copy, set_property
 from manage.actions.nodes import change_attribute
 from manage.actions.resource_parameters import set_meta_of
 from manage.cib_backend import Backend, BackendError
-from manage.common.crm_syntax_errors import LanguageError
 from manage.common.error_conversion import cib_errors_as
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.frontend.cluster_snapshot import Snapshot
@@ -79,7 +78,7 @@ def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
         before = backend.document.version
         try:
             change(backend)
-        except Failure, LanguageError:
+        except Failure:
             return False
         return backend.document.version != before
 

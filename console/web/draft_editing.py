@@ -36,7 +36,6 @@ from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
-from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.cluster_snapshot import Snapshot
@@ -157,7 +156,7 @@ class EditorRoutes:
             for base in self._bases(request, snapshot, subject, given):
                 try:
                     return self._save_on(request, snapshot, base, given)
-                except (Failure, LanguageError) as error:
+                except Failure as error:
                     failed = base, reasons(error)
             if failed is None:
                 return self._unsaved(request, snapshot, subject, given)

@@ -102,7 +102,7 @@ class DraftPages:
             request, lambda snapshot: self._room.page(request, snapshot, "draftgone.html", 404, name=name)
         )
 
-    async def _shown(self, request: Request, refused: Failure | LanguageError | None = None) -> Response:
+    async def _shown(self, request: Request, refused: Failure | None = None) -> Response:
         """Render a draft with its preview. `refused` is an error from the user's last request."""
         await self._room.preload_draft_agents(request)
         shown, why_not = None, list[str]()
@@ -185,7 +185,7 @@ class DraftPages:
         def make(snapshot: Snapshot) -> Response:
             try:
                 draft = restore_draft(self._room.drafts, kept, context_of(request).user, snapshot.copy.base)
-            except (Failure, LanguageError) as error:
+            except Failure as error:
                 return self._room.page(
                     request, snapshot, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines
                 )

@@ -26,7 +26,6 @@ from console.web.request_context import context_of
 from console.web.template_rendering import render
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.common.crm_syntax_errors import LanguageError
 from manage.frontend.actions.action_queue import ActionQueue, Shown
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.preview import review_of
@@ -66,8 +65,8 @@ class DraftContext:
         async def answer(request: Request) -> Response:
             try:
                 return await work(request)
-            except (Failure, LanguageError) as error:
-                if isinstance(error, Failure) and error.rc == exit_codes.DISCONNECT:
+            except Failure as error:
+                if error.rc == exit_codes.DISCONNECT:
                     raise  # The application's handler reports an unavailable cluster.
                 first, *more = reasons(error)
                 return problem(path_of(request), status_of(error), first[:1].upper() + first[1:], "\n".join(more))
@@ -150,11 +149,11 @@ def submission_of(given: Mapping[str, str]) -> Submission:
     return Submission(given.get("once", "")[:64], hashlib.sha256(ascii(sorted(given.items())).encode()).hexdigest())
 
 
-def reasons(error: Failure | LanguageError) -> list[str]:
+def reasons(error: Failure) -> list[str]:
     """Return an error's message followed by its details."""
-    return [error.text, *error.details] if isinstance(error, Failure) else [str(error), *error.pointer()]
+    return [error.text, *error.details]
 
 
-def status_of(error: Failure | LanguageError) -> int:
+def status_of(error: Failure) -> int:
     """Return the HTTP status for an error."""
-    return STATUS.get(error.rc, 422) if isinstance(error, Failure) else 422
+    return STATUS.get(error.rc, 422)

@@ -34,7 +34,7 @@ from ipc.tool_error import Failure
 from manage.actions.fence_agent_detection import suggest_agents
 from manage.actions.new_secrets import extract_secrets
 from manage.agents.metadata import AgentMetadata, agent_types
-from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.language.parsed_objects import AgentSpec
@@ -178,7 +178,7 @@ class WizardPages:
             copy = WorkingCopy(self._copy(request, snapshot, given.get("draft", "")).cib, with_status=False)
             try:
                 place(copy)
-            except Failure, LanguageError:
+            except Failure:
                 return {}  # The form reports the error.
             return {f"{secret.resource}/{secret.name}": value for secret, value in extract_secrets(copy).items()}
 
@@ -220,7 +220,7 @@ class WizardPages:
                     if not name:
                         self._room.drafts.keep(draft)
                     return RedirectResponse(f"{PLACE}/{draft.name}", 303)
-                except (Failure, LanguageError) as error:
+                except Failure as error:
                     why = reasons(error)
                     accepted = error.digest if isinstance(error, _Warnings) else ""
             return self._room.page(

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.tool_error import Failure
 
 if TYPE_CHECKING:
     import difflib
@@ -15,7 +17,7 @@ else:
     difflib = on_demand("difflib")
 
 
-class LanguageError(Exception):
+class LanguageError(Failure):
     """A line of crm configuration syntax is invalid, or the object that it defines cannot be created.
 
     `subject` is the object type or command, such as "primitive". `start` and `end` locate the offending word in `line`.
@@ -24,8 +26,11 @@ class LanguageError(Exception):
     `syntax` is true if the line would be invalid in any configuration. When several objects are loaded together,
     `about` is the object that failed.
 
-    The error's text and its pointer hide the line's secrets, because they may end up in a deployment log.
+    The error's text and details hide the line's secrets, because they may end up in a deployment log. Both are computed
+    on access, because a caller may add the line later.
     """
+
+    rc = exit_codes.DATA_ERROR
 
     def __init__(
         self,
@@ -38,7 +43,7 @@ class LanguageError(Exception):
         about: object = None,
         word: str = "",
     ) -> None:
-        super().__init__(subject, message)
+        Exception.__init__(self, subject, message)
         self.subject = subject
         self.message = message
         self.line = line
@@ -50,18 +55,24 @@ class LanguageError(Exception):
         """The offending word. A caller that has the line uses it to set `start` and `end`."""
 
     def __str__(self) -> str:
+        return self.text
+
+    @property
+    def text(self) -> str:  # type: ignore[override]
+        """The message, prefixed with the subject."""
         message = secrets_in_lines.masked_message(self.message, self.line, self.start, self.end)
         return f"{'syntax in ' if self.syntax else ''}{self.subject}: {message}" if self.subject else message
 
-    def pointer(self) -> list[str]:
-        """Return the line, shortened if it is long, and a second line with carets under the offending word."""
+    @property
+    def details(self) -> tuple[str, ...]:  # type: ignore[override]
+        """The line, shortened if it is long, and a second line with carets under the offending word."""
         if self.start < 0:
-            return []
+            return ()
         line, start, end = secrets_in_lines.masked_line(self.line, self.start, self.end)
         left = max(0, start - 50)
         shown = line.replace("\t", " ").replace("\n", " ")[left : left + 100]
         width = max(1, min(end, left + 100) - start)
-        return [f"  {shown}", "  " + " " * (start - left) + "^" * width]
+        return f"  {shown}", "  " + " " * (start - left) + "^" * width
 
 
 def did_you_mean(word: str, known: list[str] | tuple[str, ...]) -> str:

@@ -89,7 +89,7 @@ class DeclaredFile:
             define_objects(declared, things, [each.remarks for each in self._entries], former)
         except LanguageError as error:
             line = next((each.line for each in self._entries if each.thing is error.about), 0)
-            raise Failure(exit_codes.ERROR, f"{self.name}:{line}: {error}", tuple(error.pointer())) from None
+            raise Failure(exit_codes.ERROR, f"{self.name}:{line}: {error}", error.details) from None
         return declared
 
     def _check_structure(self, configuration: Element) -> None:

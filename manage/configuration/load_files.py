@@ -99,7 +99,7 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
         except LanguageError as error:
             place = line_at(text, number, error.start)
             hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
-            problems.append([f"{source}:{place}: {error}{hint}", *error.pointer()])
+            problems.append([f"{source}:{place}: {error}{hint}", *error.details])
         remarks = []
     if problems:
         sentence = f"{source} has syntax errors; nothing was loaded"

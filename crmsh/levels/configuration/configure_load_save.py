@@ -95,7 +95,7 @@ def _load_text(session: ShellSession, text: str, name: str, method: str) -> None
         load_objects(session.copy, things, method, [entry.remarks for entry in entries])
     except LanguageError as error:
         number = next((entry.line for entry in entries if entry.thing is error.about), 0)
-        raise CommandError(f"{name}:{number}: {error}; nothing was loaded", tuple(error.pointer())) from error
+        raise CommandError(f"{name}:{number}: {error}; nothing was loaded", error.details) from error
 
 
 def _print_warnings(session: ShellSession, things: list[ConfigurationObject]) -> None:
@@ -142,9 +142,8 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
                 return
             try:
                 _apply_edited_text(session, arguments, text_of(edited, "the edited text"))
-            except (Failure, LanguageError) as error:
-                pointer = error.pointer() if isinstance(error, LanguageError) else error.details
-                session.error(str(error), pointer)
+            except Failure as error:
+                session.error(error.text, error.details)
                 if not session.confirm("Edit again?"):
                     kept = save_masked(text, session.obscured)
                     raise CommandError(f"the edited text was not applied; {kept}") from None

@@ -56,9 +56,7 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     except Cancelled as cancelled:
         session.info(str(cancelled))
     except UnbalancedQuote as error:
-        session.error(str(error), LanguageError("", "", line, error.column, error.column + 1).pointer())
-    except LanguageError as error:
-        session.error(str(error), error.pointer())
+        session.error(str(error), LanguageError("", "", line, error.column, error.column + 1).details)
     except Failure as error:
         session.error(error.text, error.details)
     except OSError as error:

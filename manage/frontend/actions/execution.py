@@ -108,13 +108,13 @@ def run_job(backend: Backend, job: Job, kind: ActionDefinition, keep: KeepChange
         else:
             _work(backend, job, kind, keep, backend.read())
             state = DONE
-    except (Failure, LanguageError) as error:
+    except Failure as error:
         for detail in () if isinstance(error, CibError | LanguageError) else error.details:
             job.add_message(detail)
         job.add_message(str(error))
         if isinstance(error, MoveUndone):
             job.written = None  # No part of the request remains in effect.
-        job.is_known = job.written is None or getattr(error, "rc", 0) not in _CONNECTION_LOST
+        job.is_known = job.written is None or error.rc not in _CONNECTION_LOST
     except Exception as error:
         job.add_message(f"internal error in the console: {error!r}")
         raise

@@ -146,7 +146,7 @@ def test_grammar_lists_the_expected_tokens() -> None:
 def test_caret_marks_the_offending_word() -> None:
     with pytest.raises(LanguageError) as caught:
         parse_line("order o Sometimes: a b")
-    line, caret = caught.value.pointer()
+    line, caret = caught.value.details
     assert line[caret.index("^") :].startswith("Sometimes:")
     assert caret.count("^") == len("Sometimes:")
 
