@@ -17,18 +17,10 @@ class CibError(Failure):
     """The base class of CIB errors. An operation that raises one leaves the document unchanged."""
 
     rc = exit_codes.ERROR
-    """The exit status for command-line tools (Pacemaker's crm_exit codes)."""
+    """The default exit status of the class (Pacemaker's crm_exit codes)."""
 
-    def __init__(self, text: str, details: tuple[str, ...] = ()) -> None:
-        super().__init__(self.rc, text, details)
-
-
-class RefusedError(CibError):
-    """An error that another node reported; it keeps the status and the text of the original."""
-
-    def __init__(self, rc: int, text: str, details: tuple[str, ...] = ()) -> None:
-        super().__init__(text, details)
-        self.rc = rc
+    def __init__(self, text: str, details: tuple[str, ...] = (), rc: int | None = None) -> None:
+        super().__init__(self.rc if rc is None else rc, text, details)
 
 
 class ParseError(CibError):
@@ -73,12 +65,6 @@ class AccessDeniedError(CibError):
     """The ACLs do not allow the user to perform the request."""
 
     rc = exit_codes.INSUFFICIENT_PRIVILEGES
-
-
-class FeatureSetError(CibError):
-    """The document was written by software with a newer feature set than ours."""
-
-    rc = exit_codes.PROTOCOL
 
 
 class OldDataError(CibError):

@@ -21,7 +21,7 @@ from cib.document import Document
 from cib.editing import write_operations
 from cib.editing.query import query
 from cib.editing.replication_records import protect_records, stored_records
-from cib.errors import CibError, FeatureSetError, InvalidRequestError, OldDataError, SchemaError
+from cib.errors import CibError, InvalidRequestError, OldDataError, SchemaError
 from cib.patches.from_undo_journal import changes_of
 from cib.patches.patch import Patch
 from cib.requests import OperationName, Request
@@ -31,6 +31,7 @@ from cib.values.parameter_digests import WITH_REMOTE_NODES
 from cib.values.scalars import compare_versions
 from cib.values.validation_reports import Report
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
+from ipc import exit_codes
 
 __all__ = ["Applied", "OperationName", "Origin", "Request", "Validator", "apply_requests", "query", "read", "seal"]
 
@@ -210,8 +211,9 @@ def _edit(document: Document, request: Request, keep_status: bool) -> bool:
 def _check_feature_set(document: Document) -> None:
     wanted = document.root.get("crm_feature_set", "")
     if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
-        raise FeatureSetError(
-            f"the document requires feature set {wanted}, but this version supports only {WITH_REMOTE_NODES}"
+        raise CibError(
+            f"the document requires feature set {wanted}, but this version supports only {WITH_REMOTE_NODES}",
+            rc=exit_codes.PROTOCOL,
         )
 
 

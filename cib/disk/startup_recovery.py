@@ -229,7 +229,8 @@ def _if_written_by_store(found: bytes, record: StoreRecord | None, source: str) 
 def _require_valid(document: Document, content: bytes, validator: Validator, source: str) -> None:
     errors = file_errors(document, content, validator, source)
     if errors:
-        raise _Invalid(errors)
+        lines = tuple(report.sentence() for report in errors)
+        raise CibError(lines[0], lines)
 
 
 def file_errors(document: Document, content: bytes, validator: Validator, source: str) -> tuple[Report, ...]:
@@ -248,12 +249,6 @@ def file_errors(document: Document, content: bytes, validator: Validator, source
         line = document.root.sourceline or 0
         errors.append(Report("feature_set", "error", text, "cib", line=line, attribute="crm_feature_set"))
     return located(errors, document.root, content, source)
-
-
-class _Invalid(CibError):
-    def __init__(self, reports: tuple[Report, ...]) -> None:
-        lines = tuple(report.sentence() for report in reports)
-        super().__init__(lines[0], lines)
 
 
 def _on_disk(version: CibVersion) -> CibVersion:

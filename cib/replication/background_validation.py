@@ -12,7 +12,7 @@ import msgspec
 
 from cib.access.acls import Subject
 from cib.document import Document
-from cib.errors import CibError, ParseError, RefusedError
+from cib.errors import CibError, ParseError
 from cib.operations import Origin, Validator, perform, seal
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Modify, Patch, touches_configuration
@@ -90,7 +90,7 @@ class TriedOut(msgspec.Struct, frozen=True, tag=True):
     token: int
     tried: Tried | None = None
     """None if the write was rejected or was not purely a configuration change."""
-    refusal: RefusedError | None = None
+    refusal: CibError | None = None
 
 
 class Examined(msgspec.Struct, frozen=True, tag=True):
@@ -188,7 +188,7 @@ def _try_out(work: TryOut, validator: Validator | None) -> TriedOut:
             subject=Subject.of(work.user),
         )
     except CibError as error:
-        return TriedOut(work.token, refusal=RefusedError(error.rc, error.text, error.details))
+        return TriedOut(work.token, refusal=CibError(error.text, error.details, error.rc))
     patch = seal(document, 0, before, with_digest=False)
     document.clear_journal()
     if patch is None or not changes_only_configuration(patch) or not document.is_regular:

@@ -100,12 +100,6 @@ LINES_MAX = 20
 """The maximum number of log lines per minute, user and kind for rejected or failed requests."""
 
 
-class TooMuchUnread(CibError):
-    """Raised if too many replies are queued for a user because the user's client programs are not reading them."""
-
-    rc = exit_codes.TRY_AGAIN
-
-
 @dataclasses.dataclass(frozen=True, slots=True)
 class _Open:
     """A client request that the controller has not answered yet.
@@ -561,10 +555,10 @@ async def _next_answer(client: ToolClient) -> None:
 async def _until_read(client: ToolClient) -> None:
     """Wait until the replies queued for this client's user are within the quota again.
 
-    Raise `TooMuchUnread` if they are not read in time.
+    Raise `CibError` if they are not read in time.
     """
     end = asyncio.get_running_loop().time() + UNREAD_S
     while client.is_crowded:
         if asyncio.get_running_loop().time() > end:
-            raise TooMuchUnread(unread_text(client.asker.user))
+            raise CibError(unread_text(client.asker.user), rc=exit_codes.TRY_AGAIN)
         await asyncio.sleep(UNREAD_PAUSE_S)

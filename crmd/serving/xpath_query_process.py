@@ -70,9 +70,7 @@ class QueryProcesses:
             text = f"the process evaluating {query.xpath} exited with status {code}"
             raise QueryLimitExceeded(text) from None
         if found.rc:
-            error = CibError(found.text, found.details)
-            error.rc = found.rc
-            raise error
+            raise CibError(found.text, found.details, found.rc)
         return found.xml
 
     async def dry_run(self, job: DryRun) -> ClientReply:

@@ -34,12 +34,8 @@ TOOL = Tool(
 )  # fmt: skip
 
 
-class _Undecided(Exception):
+class _Undecided(Failure):
     """Raised when it cannot be determined whether a rule is in effect."""
-
-    def __init__(self, rc: int, reason: str) -> None:
-        super().__init__(reason)
-        self.rc, self.reason = rc, reason
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -68,7 +64,7 @@ def _answer(call: ToolCall) -> int:
             call.print_text(f"Rule {name} {text}\n")
         except _Undecided as undecided:
             code = undecided.rc
-            error = f"Could not determine whether rule {name} is in effect: {undecided.reason}"
+            error = f"Could not determine whether rule {name} is in effect: {undecided.text}"
             if call.as_xml:
                 call.errors.append(error)
             else:

@@ -29,12 +29,6 @@ from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
 
 
-class InvalidEdit(CibError):
-    """An edit cannot be applied. `details` lists the reasons, with their line numbers."""
-
-    rc = exit_codes.CONFIG
-
-
 class LiveEdit:
     """A pending edit of this node's cib.xml. Methods raise Failure if its files are inaccessible."""
 
@@ -47,7 +41,7 @@ class LiveEdit:
             """The file in which the user corrects the edit: cib.xml, until the cluster rewrites that file."""
 
     def change(self) -> WorkingCopy:
-        """Return the difference between the edit and the version that was edited. Raises InvalidEdit."""
+        """Return the difference between the edit and the version that was edited. Raises Failure."""
         try:
             edited = Document.from_bytes(self._content, str(self.source))
             errors = [each.sentence() for each in file_errors(edited, self._content, validate, str(self.source))]
@@ -55,7 +49,9 @@ class LiveEdit:
             errors = [error.text]
         if errors:
             advice = f"Correct {self.source} and repeat this command, or run 'crm cib discard-edit'."
-            raise InvalidEdit("the edit of cib.xml is invalid, so nothing was applied", (*errors, advice))
+            raise Failure(
+                exit_codes.CONFIG, "the edit of cib.xml is invalid, so nothing was applied", (*errors, advice)
+            )
         return WorkingCopy.between(Document.from_bytes(self._base()).root, edited.root)
 
     def new_errors(self) -> list[str]:
@@ -98,7 +94,11 @@ class LiveEdit:
                 "To compare the whole file with the current configuration, run "
                 f"'crm --dry-run configure load xml replace {shlex.quote(str(self.path))}'.",
             )
-            raise InvalidEdit("cannot determine which version of cib.xml was edited, so nothing was applied", details)
+            raise Failure(
+                exit_codes.CONFIG,
+                "cannot determine which version of cib.xml was edited, so nothing was applied",
+                details,
+            )
         return base
 
 
