@@ -24,7 +24,7 @@ from manage.status.fencing_limits import SetupAdvice, setup_advice
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill, is_wanted, value_problem
 from manage.wizards.autodetect import with_detected_values
-from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
+from manage.wizards.definition import NamedParameter, Wizard, all_parameters, load, names
 from manage.wizards.descriptions import format_default
 from manage.wizards.parameter_types import KINDS
 from manage.wizards.postgresql_checks import Checked
@@ -75,14 +75,6 @@ def first_steps(copy: WorkingCopy) -> list[SetupStep]:
 def all_wizards() -> list[Wizard]:
     """Return all wizards, sorted by category and name."""
     return sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
-
-
-def wizard_named(name: str) -> Wizard:
-    """Load a wizard. Raise Failure with a suggestion if it does not exist."""
-    try:
-        return load(name)
-    except UnknownWizard as error:
-        raise Failure(exit_codes.NO_SUCH, str(error)) from None
 
 
 def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[FieldGroup]:

@@ -11,7 +11,6 @@ from cib.tree.xml import Element
 from console.drafts.agent_metadata import agent_named, all_agents
 from console.drafts.seen_versions import version_number
 from console.drafts.text_editing import lines_of, object_of
-from console.drafts.wizards import wizard_named
 from console.web.api_documents import (
     AgentList,
 )
@@ -25,6 +24,7 @@ from manage.configuration.show import select, xml_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.language.agent_names import full_name
+from manage.wizards.definition import load as load_wizard
 from manage.wizards.descriptions import wizard_details, wizard_list
 
 LINES, XML = ("text/x-crm", "text/plain"), ("application/xml", "text/xml")
@@ -84,7 +84,7 @@ class Configuration:
 
     async def _wizard(self, request: Request) -> Response:
         """Return a wizard's parameters."""
-        return _json(wizard_details(wizard_named(request.path_params["name"]), {}))
+        return _json(wizard_details(load_wizard(request.path_params["name"]), {}))
 
 
 def etag(copy: WorkingCopy) -> str:

@@ -21,7 +21,6 @@ from console.drafts.wizards import (
     first_steps,
     place_fencing,
     place_wizard,
-    wizard_named,
     wizard_parts,
     wizard_values,
 )
@@ -40,6 +39,7 @@ from manage.frontend.cluster_snapshot import Snapshot
 from manage.language.parsed_objects import AgentSpec
 from manage.status.fencing_limits import SetupAdvice
 from manage.wizards.definition import Wizard
+from manage.wizards.definition import load as load_wizard
 from manage.wizards.descriptions import preparations
 from manage.wizards.postgresql_checks import Checked
 from manage.wizards.preflight import CHECKED_WIZARDS
@@ -93,7 +93,7 @@ class WizardPages:
         return self._room.drafts.find(draft, context_of(request).user).view(snapshot.copy.base).copy
 
     async def _one(self, request: Request) -> Response:
-        wizard = wizard_named(request.path_params["name"])
+        wizard = load_wizard(request.path_params["name"])
         given = await form_of(request) if request.method == "POST" else {}
         checked = await self._prepare(request, wizard, given) if wizard.name in CHECKED_WIZARDS and given else None
 

@@ -12,8 +12,10 @@ import stat
 from pathlib import Path
 
 from crmd.remote_access.users import RemoteUsers, read_users
+from ipc import exit_codes
 from ipc.files.descriptors import closing_descriptor
 from ipc.size_limits import CONFIGURATION_BYTES_MAX, MIB
+from ipc.tool_error import Failure
 
 CA = "ca.pem"
 """The public certificate of the CA that signs the nodes' and the users' certificates."""
@@ -34,8 +36,11 @@ REQUEST_BYTES_MAX = CONFIGURATION_BYTES_MAX + MIB
 """The maximum size of a remote request, which is enough to replace the whole configuration."""
 
 
-class UnusableFile(Exception):
+class UnusableFile(Failure):
     """Raised if a required file is missing or invalid. The message explains the fix."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(exit_codes.CONFIG, text)
 
 
 def stamp(directory: Path) -> tuple[tuple[int, int, int], ...]:

@@ -17,7 +17,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from cib.configuration import voters
-from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import member_context
 from crmd.remote_messages import Here, Knock, Trust, Trusted
 from host.joining.ca_distribution import replace_on_all_members
@@ -91,10 +90,7 @@ def _lines(troubles: dict[str, str]) -> tuple[str, ...]:
 
 def _send_to_all(config: Path, machines: list[JoinedMachine], message: Knock | Trust) -> dict[str, str]:
     """Send a message to all given remote nodes. Return an error message for each node that failed."""
-    try:
-        context = member_context(config)
-    except UnusableFile as error:
-        raise Failure(exit_codes.CONFIG, str(error)) from None
+    context = member_context(config)
     with ThreadPoolExecutor(AT_ONCE) as pool:
         troubles = pool.map(lambda each: _send(context, each, message), machines)
         return {each.name: trouble for each, trouble in zip(machines, troubles, strict=True) if trouble}

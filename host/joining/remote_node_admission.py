@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from cib.configuration import REMOTE_PORT, ConfiguredRemote, MachineAddress, nodes, remote_nodes, voters
 from cib.document import Document
 from cib.tree.xml import descendants, tag_of
-from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import (
     CERTIFICATE_ATTRIBUTE,
     DIRECTORY,
@@ -185,8 +184,6 @@ class RemoteAdmission:
             context = member_context(self._config)
             with socket.create_connection((place.host, place.port), _TRY_S) as bare, context.wrap_socket(bare) as tls:
                 shown = fingerprint(tls.getpeercert(binary_form=True) or b"")
-        except UnusableFile as error:
-            raise Failure(exit_codes.CONFIG, str(error)) from None
         except ssl.SSLError:
             return "the TLS handshake failed"
         except (OSError, UnicodeError, OverflowError) as error:

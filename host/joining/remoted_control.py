@@ -10,7 +10,6 @@ import socket
 import struct
 import subprocess
 
-from crmd.remote_access.credential_files import UnusableFile
 from crmd.remote_access.remote_node_certificates import DEFAULT_PORT, DIRECTORY, machine_context
 from heartbeat.command import KEPT_VARIABLES
 from host.install.system_files import REMOTE
@@ -55,10 +54,7 @@ def start(directories: NodeDirectories) -> None:
     """Start the remote daemon and wait until it accepts connections. Raises Failure."""
     if process(directories):
         return
-    try:
-        machine_context(directories.config)  # Check first, since systemd would not report the cause.
-    except UnusableFile as error:
-        raise Failure(exit_codes.CONFIG, str(error)) from None
+    machine_context(directories.config)  # Check first, since systemd would not report the cause.
     child, log = None, f"journalctl -u {REMOTE}"
     if has_unit(REMOTE):
         try:

@@ -9,17 +9,19 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
+from ipc import exit_codes
 from ipc.system.linux_distribution import this_family
+from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
 
 DIRECTORY = Path(__file__).parent / "data"
 
 
-class UnknownWizard(ValueError):
+class UnknownWizard(Failure):
     """No wizard has the requested name."""
 
     def __init__(self, name: str) -> None:
-        super().__init__(f"there is no wizard '{name}'{did_you_mean(name, names())}")
+        super().__init__(exit_codes.NO_SUCH, f"there is no wizard '{name}'{did_you_mean(name, names())}")
 
 
 class WizardParameter(Struct, frozen=True):

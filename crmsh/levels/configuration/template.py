@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from crmsh.invocation.preferences import directory
 from crmsh.levels.configuration import configure
-from crmsh.levels.configuration.wizards import complete_parameters, find_wizard, wizard_errors
+from crmsh.levels.configuration.wizards import complete_parameters, wizard_errors
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.framework.json_documents import Text
 from crmsh.levels.framework.stray_arguments import reject_stray
@@ -18,6 +18,7 @@ from manage.common.option_parser import named_values
 from manage.language.parsed_objects import ConfigurationObject
 from manage.language.quoting_and_highlighting import Writer
 from manage.language.xml_conversion import write
+from manage.wizards.definition import load as load_wizard
 from manage.wizards.definition import names
 from manage.wizards.saved_parameters import ParameterStore
 
@@ -46,7 +47,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
     """Save wizard parameters under a name, and make them the default for later `template` commands."""
     name, *words = arguments
     at = words.index("params") if "params" in words else len(words)
-    wizards = [find_wizard(word) for word in words[:at]]
+    wizards = [load_wizard(word) for word in words[:at]]
     if not wizards:
         raise CommandError("new: expected the name of a wizard: 'list templates' shows them")
     with wizard_errors(name):

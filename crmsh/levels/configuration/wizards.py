@@ -37,7 +37,7 @@ from manage.status.queries import active_nodes
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import FilledWizard, WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
-from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, all_parameters, load, names
+from manage.wizards.definition import NamedParameter, Wizard, all_parameters, load, names
 from manage.wizards.descriptions import list_text, page_text, wizard_details, wizard_list
 from manage.wizards.drbd_request import request_of
 from manage.wizards.generated_secrets import generated_secrets
@@ -81,19 +81,11 @@ def show(session: ShellSession, arguments: list[str]) -> None:
         reject_stray(session, words, ("all",))
         words = []
     with wizard_errors(name):
-        wizard, given = find_wizard(name), named_values(words)
+        wizard, given = load(name), named_values(words)
         if session.json:
             session.report(wizard_details(wizard, given))
         else:
             session.out(page_text(wizard, given))
-
-
-def find_wizard(name: str) -> Wizard:
-    """Return the named wizard. Raise CommandError if it does not exist."""
-    try:
-        return load(name)
-    except UnknownWizard as error:
-        raise CommandError(str(error)) from None
 
 
 class Prepared(NamedTuple):
@@ -183,7 +175,7 @@ def wizard_errors(name: str) -> Iterator[None]:
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
     """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
-    wizard = find_wizard(arguments[0])
+    wizard = load(arguments[0])
     try:
         text = prepare(session, wizard, named_values(arguments[1:])).text
         if not session.json:
@@ -207,7 +199,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     if name == "health":
         cluster_health.health(session, words)
         return
-    wizard = find_wizard(name)
+    wizard = load(name)
     given = _ask_for_missing(session, wizard, named_values(words))
     try:
         prepared = prepare(session, wizard, given, force=force)
@@ -301,7 +293,7 @@ def _request(text: str) -> list[Any]:
 def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     if request[0] == "list":
         return [to_builtins(each) for each in wizard_list().wizards]
-    wizard = find_wizard(request[1])
+    wizard = load(request[1])
     if request[0] == "show":
         return [to_builtins(wizard_details(wizard, {}))]
     given = {name: _text(value) for name, value in request[2].items()}

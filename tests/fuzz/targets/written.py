@@ -250,6 +250,6 @@ def wizard(data, scratch):
     from manage.wizards import arguments, definition
 
     name, *lines = text(data).split("\n")
-    with suppress(definition.UnknownWizard, arguments.WizardError, Failure):
+    with suppress(arguments.WizardError, Failure):
         filled = arguments.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
         filled.preparations(), filled.warnings(), parse_text(filled.lines(), name)
