@@ -189,7 +189,7 @@ def _quoted(word: str) -> str:
 def run(tool: Tool, argv: list[str] | None, body: Callable[[ToolCall], int]) -> int:
     """Parse the arguments, run a tool and return its exit code.
 
-    `body` writes the output and returns the exit code, or raises UsageError, Failure, CibError or ClientError.
+    `body` writes the output and returns the exit code, or raises Failure.
     """
     arguments = sys.argv[1:] if argv is None else argv
     replace_closed_streams()

@@ -1,8 +1,14 @@
 """`crm configure apply` rejects files whose impact is too large, and its errors hide secrets."""
 
+from unittest.mock import Mock
+
 import pytest
 
+from cib.errors import CibError
 from cib.tree.xml import parse_xml, to_text
+from crmd.client_errors import NotConnected
+from ipc.tool_error import Failure
+from manage.apply.procedure import ApplyRun
 from manage.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.configuration.test_apply import SITE, Site
 from tests.unit.crmsh.shell import run
@@ -26,6 +32,15 @@ def test_only_named_resources_may_be_interrupted(running, check):
     assert ("would restart web" in error, "would restart db" in error) == (True, False)
     assert "did you mean 'site'" in running.rejects(RESTARTING, f"{check} --may-interrupt db,sit")
     assert not running.apply(RESTARTING, f"{check} --may-interrupt db,site").failed
+
+
+@pytest.mark.parametrize("error", [CibError("the CIB is too large"), NotConnected("the connection was lost")])
+def test_unknown_service_state_causes_no_rollback(error):
+    watch = Mock()
+    watch.wait.side_effect = error
+    with pytest.raises(Failure) as caught:
+        ApplyRun(Mock(), Mock(), Mock(rollback=True), Mock())._verify(Mock(), watch)  # noqa: SLF001
+    assert caught.value is error
 
 
 def test_tag_permits_only_its_current_members(running):
