@@ -8,7 +8,7 @@ from typing import Self
 import msgspec
 
 from ipc.time_units import Milliseconds
-from stonith.device import Device, FenceAction
+from stonith.device import Device, FenceAction, is_same_node
 from stonith.device_search import DeviceSearch
 from stonith.events import Race
 from stonith.fencing_attempt import FencingAttempt
@@ -58,6 +58,21 @@ class RemoteWaiter(msgspec.Struct, frozen=True):
 
 
 Waiter = LocalWaiter | RemoteWaiter
+
+
+class JobResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of a fencing job."""
+
+    ok: bool
+    by: str
+    """The node that executed the job, the client that confirmed it, or `WATCHDOG`."""
+    device: str = ""
+    reason: str = ""
+    """Why the job failed or was cancelled."""
+    cancelled: bool = False
+    """Whether the job ended because fencing is no longer required."""
+    cause: str = ""
+    """See `FencingDone.cause`."""
 
 
 @dataclass(slots=True)
@@ -140,6 +155,18 @@ class FencingJob:
         self.problems.append(problem)
         if cause != NO_DEVICE:
             self.cause = cause
+
+    def fences(self, node: str) -> bool:
+        """Return whether the job reboots or powers off `node`."""
+        return is_same_node(self.target, node) and self.action != "on"
+
+    def mark_begun(self, target_life: int) -> None:
+        """Record that the target, whose current generation is `target_life`, may be reset at any time from now on.
+
+        A success does not cover a later generation.
+        """
+        self.begun = True
+        self.life = max(self.life, target_life)
 
     def restart(self) -> None:
         """Reset the job after a configuration change, so that all devices and members are tried again."""

@@ -38,6 +38,10 @@ class FencingHistory:
         """Return all records, sorted by request time."""
         return tuple(sorted(self._records.values(), key=lambda record: (record.asked_at, record.key)))
 
+    def newest_first(self, target: str = "") -> tuple[FenceRecord, ...]:
+        """Return the records of one target node, or of all nodes, newest first."""
+        return tuple(each for each in reversed(self.records()) if not target or is_same_node(each.target, target))
+
     def pending_targets(self) -> set[str]:
         """Return the targets of the operations that are pending on any member."""
         return {record.target for record in self._records.values() if not record.state.is_over}
