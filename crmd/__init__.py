@@ -11,7 +11,7 @@ Where events are handled:
 - Start or end of a DC's term: `crmd.dc_term`
 - Actions of a transition: `crmd.dc.action_execution`, `crmd.dc.fencing_requests`
 - Action requests and their results: `crmd.member.local_executor`, then `crmd.dc.results`
-- Remote node connections: `crmd.member.remote_connections`, then `crmd.dc.remote`
+- Remote node connections: `crmd.member.remote_connections`, then `crmd.dc.remote` and `crmd.dc.remote_lifecycle`
 - Client requests: `crmd.serving.requests`, and `crmd.dc.client_requests` if they need the DC
 - Private attributes: `crmd.serving.private_attribute_requests`, `crmd.dc.private_attribute_updates`,
   `crmd.member.private_attributes`

@@ -52,7 +52,7 @@ from crmd.dc.outbox import (
     Write,
 )
 from crmd.dc.probe_retries import DEFERRED_PROBE_TIMER
-from crmd.dc.remote.nodes import REMOTE_TIMER
+from crmd.dc.remote_lifecycle.nodes import REMOTE_TIMER
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
 from crmd.dc.withheld_action_retry import WITHHELD_TIMER

@@ -44,7 +44,7 @@ from crmd.dc.outbox import (
 )
 from crmd.dc.pending_operations import pending_updates
 from crmd.dc.private_attribute_updates import PrivateChanges
-from crmd.dc.remote.nodes import RemoteNodes
+from crmd.dc.remote_lifecycle.nodes import RemoteNodes
 from crmd.dc.withheld_action_retry import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.attribute_changes import AttributeChanges

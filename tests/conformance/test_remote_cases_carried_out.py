@@ -141,7 +141,7 @@ def others() -> list[Path]:
     ]
 
 
-@pytest.mark.long(seconds=35, watches=("crmd/dc/remote/", "remoted/machine.py"))
+@pytest.mark.long(seconds=35, watches=("crmd/dc/remote/", "crmd/dc/remote_lifecycle/", "remoted/machine.py"))
 @pytest.mark.parametrize("share", range(SHARES))
 def test_all_other_cases(share: int) -> None:
     wrong = {}

@@ -74,7 +74,7 @@ def test_a_case_of_each_kind(name: str) -> None:
     resume(SCHEDULER_INPUTS / f"{name}.xml")
 
 
-@pytest.mark.long(seconds=20, watches=("crmd/dc/remote/",))
+@pytest.mark.long(seconds=20, watches=("crmd/dc/remote/", "crmd/dc/remote_lifecycle/"))
 @pytest.mark.parametrize("share", range(SHARES))
 def test_all_other_cases(share: int) -> None:
     wrong = {}

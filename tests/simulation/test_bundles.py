@@ -80,7 +80,7 @@ def moves(source, target, loss, orders):
     return not is_last
 
 
-@pytest.mark.long(seconds=3, watches=("crmd/dc/remote/",))
+@pytest.mark.long(seconds=3, watches=("crmd/dc/remote/", "crmd/dc/remote_lifecycle/"))
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize(("source", "target"), [("b", "c"), ("r1", "c"), ("c", "r1")])
 def test_the_move_completes_without_fencing_a_healthy_node(source, target, loss):

@@ -12,7 +12,12 @@ LOSSES = {
     "controller": lambda stage, member: stage.kill_controller(member),
     "power": lambda stage, member: stage.crash_and_view(member),
 }
-WATCHED = ("crmd/dc/remote/", "crmd/member/remote_connections.py", "pengine/status/migration_history.py")
+WATCHED = (
+    "crmd/dc/remote/",
+    "crmd/dc/remote_lifecycle/",
+    "crmd/member/remote_connections.py",
+    "pengine/status/migration_history.py",
+)
 
 
 def ordered(stage, words):

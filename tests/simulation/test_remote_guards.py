@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from cib.requests import Request
-from crmd.dc.remote.joins import RemoteJoins
 from crmd.dc.remote.states import State
+from crmd.dc.remote_lifecycle.joins import RemoteJoins
 from crmd.messages import ApplyCib, Fence
 from crmd.peer_messages import OfRemote, OrderDone, RemoteState, Results, Sought
 from crmd.recorded.remote_connection_results import CONNECTION, ConnectionEnd, ConnectionOutcome

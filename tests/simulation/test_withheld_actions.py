@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from cib.values.attribute_names import LEFT_RUNNING
-from crmd.dc.remote.nodes import RemoteNodes
+from crmd.dc.remote_lifecycle.nodes import RemoteNodes
 from crmd.dc.withheld_action_retry import FIRST_DELAY_MS
 from crmd.recorded.graph_filters import without
 from tests.simulation.remote_stage import cluster

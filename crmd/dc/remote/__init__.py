@@ -1,16 +1,10 @@
-"""The DC's handling of remote, guest and bundle nodes. See docs/design/remote-nodes.md.
+"""The DC's model of remote, guest and bundle nodes, which the execution of transitions uses.
 
-Pure modules:
+- `session`: the link states of a node, and their transition table
+- `states`: the state of a node at a decision, and the actions that each state blocks
+- `transition_filter`: removing blocked actions from a transition graph
+- `bundle_node_mapping`: translating between a bundle node and the executor of its host
+- `action_routing`: storing the sessions, routing orders, and applying the results of connection resources
 
-    session       the link states of a node, and their transition table
-    states        the state of a node at a decision, and the actions that each state blocks
-    transition_filter  removes blocked actions from a transition graph
-    containers    translates between a bundle node and the executor of its host
-
-Modules that write the CIB, send messages or set timers:
-
-    routes        stores the sessions, routes orders, and applies the results of connection resources
-    joins         handles the messages that members relay from remote nodes
-    nodes         applies the states to each decision, and runs their deadlines
-    reachability  has members ping nodes that were unreachable
+Code that starts or aborts transitions belongs in `crmd.dc.remote_lifecycle`. See docs/design/remote-nodes.md.
 """

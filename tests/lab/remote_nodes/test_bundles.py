@@ -22,6 +22,7 @@ WATCHES = (
     "lrmd/containers/",
     "pengine/working_set/bundles.py",
     "crmd/dc/remote/",
+    "crmd/dc/remote_lifecycle/",
     "crmsh/invocation/bundle_restrictions.py",
     "crmd/serving/remote_node_permissions.py",
 )

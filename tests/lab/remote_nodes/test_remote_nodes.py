@@ -21,7 +21,7 @@ WAIT_S = 60
 START = "op start timeout=5s"
 """So long each member tries a machine that was fenced."""
 SHELL = ("remoted/", "crmd/daemon/remote_node_")
-CORES = ("crmd/member/remote_connections.py", "crmd/dc/remote/")
+CORES = ("crmd/member/remote_connections.py", "crmd/dc/remote/", "crmd/dc/remote_lifecycle/")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
 

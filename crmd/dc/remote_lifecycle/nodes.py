@@ -18,8 +18,6 @@ from crmd.dc.fencing_status import ClusterFencingStatus
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote import transition_filter
-from crmd.dc.remote.joins import RemoteJoins
-from crmd.dc.remote.reachability import AFTER_CHANGE_MS, Reachability
 from crmd.dc.remote.session import TRANSITIONS, Answered, Link, NoAnswer, RetryStarted
 from crmd.dc.remote.states import (
     BLOCKED,
@@ -33,6 +31,8 @@ from crmd.dc.remote.states import (
     restriction,
     waits_for_lease,
 )
+from crmd.dc.remote_lifecycle.joins import RemoteJoins
+from crmd.dc.remote_lifecycle.reachability import AFTER_CHANGE_MS, Reachability
 from crmd.peer_messages import ForgetOrder
 from crmd.recorded import remote_node_states
 from crmd.recorded.cib_view import CibView
