@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from cib.catalogue.object_kinds import CONSTRAINTS
 from cib.tree.xml import Element, children, parent_of, tag_of
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.comments import set_comments
+from manage.configuration.editable_configuration import EditableConfiguration
 from manage.configuration.resource_references import drop_references
 from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
 
-if TYPE_CHECKING:
-    from manage.configuration.working_copy import WorkingCopy
 
-
-def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
+def remove_object(copy: EditableConfiguration, element: Element, force: bool) -> None:
     """Remove an object from the configuration. Removing a group or clone keeps its members.
 
     A running resource is removed only if `force` is true. Raises LanguageError.
@@ -47,7 +43,7 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
         _drop_if_empty(copy, parent)
 
 
-def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
+def _drop_if_empty(copy: EditableConfiguration, container: Element) -> None:
     if any(child.tag in RESOURCES for child in children(container)) or container.tag == "bundle":
         return
     name, parent = object_id(container), parent_of(container)
@@ -58,7 +54,7 @@ def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
         _drop_if_empty(copy, parent)
 
 
-def _dissolve(copy: WorkingCopy, container: Element) -> None:
+def _dissolve(copy: EditableConfiguration, container: Element) -> None:
     """Remove a group or clone but keep its members.
 
     `WorkingCopy.updating_references` then changes references to the removed resource so that they name its members.

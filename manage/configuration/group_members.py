@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, parent_of
 from manage.common.crm_syntax_errors import LanguageError
+from manage.configuration.editable_configuration import EditableConfiguration
 from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of, kind_with_article, outermost
 
-if TYPE_CHECKING:
-    from manage.configuration.working_copy import WorkingCopy
 
-
-def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...]) -> None:
+def set_members(copy: EditableConfiguration, container: Element, members: tuple[str, ...]) -> None:
     """Set the ordered members of a group, clone or bundle. Former members become top-level resources."""
     kind = kind_of(container)
     allowed = ("primitive",) if kind in ("group", "bundle") else ("primitive", "group")

@@ -8,18 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element
 from cib.values.scalars import is_true
 from manage.common.suggested_fix import remedy
 from manage.configuration.attribute_precedence import has_rule
+from manage.configuration.editable_configuration import EditableConfiguration
 from manage.configuration.resource_hierarchy import Nesting
 from manage.configuration.temporary_marks import inherited_mark, is_inherited
-
-if TYPE_CHECKING:
-    from manage.configuration.working_copy import WorkingCopy
 
 _META = "meta_attributes"
 _PAIRS = f"{_META}/nvpair"
@@ -55,7 +53,7 @@ class _Setting(NamedTuple):
 class InheritedState:
     """Preserves inherited operator state. Create it before a change, and call `preserve` afterwards."""
 
-    def __init__(self, copy: WorkingCopy, nesting: Callable[[], Nesting], *, may_add: bool = True) -> None:
+    def __init__(self, copy: EditableConfiguration, nesting: Callable[[], Nesting], *, may_add: bool = True) -> None:
         """`nesting` returns the current hierarchy. If `may_add` is false, lost state is only reported."""
         self._copy, self._nesting, self._may_add = copy, nesting, may_add
         self._before = self._after = before = nesting()

@@ -23,7 +23,6 @@ from manage.configuration.masked_secrets import object_key, unmasked_comments
 from manage.configuration.object_sort_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.properties import configured_properties
 from manage.configuration.property_synonyms import assigned_properties, update_synonyms
-from manage.configuration.raw_xml import put_raw
 from manage.configuration.sections import CONTAINERS, object_id
 from manage.configuration.working_copy import Loading, WorkingCopy, name_of
 from manage.language.parsed_objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
@@ -116,7 +115,7 @@ def update_from_xml(copy: WorkingCopy, source: Element, shown: list[Element]) ->
             for section in children(source):
                 is_one = section.tag in ("fencing-topology", "rsc_defaults", "op_defaults")
                 for element in (section,) if is_one else children(section):
-                    put_raw(copy, RawXml(to_line(element)), update=True)
+                    copy.put_raw(RawXml(to_line(element)), update=True)
 
 
 @contextmanager

@@ -2,38 +2,27 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from typing import TYPE_CHECKING
-
 from cib.catalogue.object_kinds import DEFAULTS, OBJECTS
-from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
+from cib.tree.xml import Element, children, clone, descendants, find_by_id, tag_of
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.configuration.masked_secrets import unmask
+from manage.configuration.editable_configuration import EditableConfiguration
 from manage.configuration.sections import RESOURCES, kind_with_article, section_for
-from manage.language.parsed_objects import RawXml
-from manage.language.xml_conversion import read
-from manage.language.xml_reading import NotExpressible
-
-if TYPE_CHECKING:
-    from manage.configuration.working_copy import WorkingCopy
 
 _KINDS = (*OBJECTS, *DEFAULTS)
 
 
-def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
-    """Add a raw XML element. With `update`, replace any object with the same ID. Raises LanguageError."""
-    element = parse_xml(thing.text)
-    strip_text(element)
+def check_object_tag(element: Element) -> None:
+    """Raise LanguageError unless the element is a configuration object."""
     tag = tag_of(element)
-    if tag == "acl_user" and not copy.uses_legacy_acls:
-        with suppress(NotExpressible):
-            return copy.put(read(element), update)
     if tag not in _KINDS:
         raise LanguageError(
             "xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}", word=tag
         )
-    if copy.loading is None or copy.loading.unmasks:
-        copy.notices += unmask(element, copy.previous_version)
+
+
+def put_element(copy: EditableConfiguration, element: Element, update: bool) -> Element:
+    """Add a configuration object. With `update`, replace any object with the same ID. Raises LanguageError."""
+    tag = tag_of(element)
     if tag in ("rsc_defaults", "op_defaults", "fencing-topology"):
         return _put_section(copy, element)
     identifier = element.get("id", "")
@@ -60,7 +49,7 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
     return element
 
 
-def _put_section(copy: WorkingCopy, element: Element) -> Element:
+def _put_section(copy: EditableConfiguration, element: Element) -> Element:
     section = section_for(copy.document, "", tag_of(element))
     if section.tag == "fencing-topology":
         copy.document.replace(section, element)

@@ -3,31 +3,41 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from functools import cached_property, partial
 
 from msgspec import Struct, field
 
-from cib.configuration import PROPERTY_RULES, voteless_nodes, voters
+from cib.configuration import PROPERTY_RULES
 from cib.document import Document
 from cib.editing.replication_records import discard_record, is_record_set
 from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
-from cib.tree.schema_versions import version_of
-from cib.tree.xml import Element, children, clone, parent_of, parse_xml, shell_of, tag_of, to_line, without_status
-from manage.common.crm_syntax_errors import LanguageError, did_you_mean
+from cib.tree.xml import (
+    Element,
+    children,
+    clone,
+    parent_of,
+    parse_xml,
+    shell_of,
+    strip_text,
+    tag_of,
+    to_line,
+    without_status,
+)
+from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.attribute_precedence import has_rule
 from manage.configuration.comments import add_comments, copy_inner_comments
 from manage.configuration.delete_objects import remove_object
 from manage.configuration.dotted_attribute_paths import find_value
+from manage.configuration.editable_configuration import EditableConfiguration
 from manage.configuration.group_members import set_members
-from manage.configuration.id_index import NameIndex
 from manage.configuration.inherited_state import InheritedState
 from manage.configuration.legacy_options import upgrade_legacy_options
 from manage.configuration.masked_secrets import ObjectKey, object_key, unmask
 from manage.configuration.merge_options import merge
 from manage.configuration.property_synonyms import assigned_properties, update_synonyms
-from manage.configuration.raw_xml import put_raw
+from manage.configuration.raw_xml import check_object_tag, put_element
 from manage.configuration.reference_updates import FullScope, ObjectScope, ReferenceUpdater, pattern_changes
 from manage.configuration.resource_references import constraints_of, rename_references
 from manage.configuration.sections import (
@@ -65,7 +75,8 @@ from manage.language.parsed_objects import (
 from manage.language.typo_warnings import warnings_for_object
 from manage.language.word_splitting import Word
 from manage.language.xml_building import Context, OpenReference
-from manage.language.xml_conversion import build
+from manage.language.xml_conversion import build, read
+from manage.language.xml_reading import NotExpressible
 
 _NAMING_RESOURCES = (Container, Bundle, Constraint, Tag, RawXml)
 
@@ -83,7 +94,7 @@ class Loading(Struct):
     """References to objects that may be defined later in the text."""
 
 
-class WorkingCopy:
+class WorkingCopy(EditableConfiguration):
     """An editable copy of a CIB, together with the original that it was read from.
 
     Make all changes through the methods of `document`, which records them in a change journal. Each public method
@@ -104,10 +115,7 @@ class WorkingCopy:
             for status in cib.iterchildren("status"):
                 copy.append(shell := shell_of(status))
                 shell.extend(map(clone, status.iterchildren(PROPERTY_RULES)))
-        self.document = Document(copy)
-        self.is_running = is_running or (lambda resource: False)
-        self.notices: list[str] = []
-        """Messages about the side effects of edits. The caller clears the list after displaying it."""
+        super().__init__(Document(copy), is_running)
         self.confirmed_removals: set[str] = set()
         """Primitives that were deleted with force or renamed. A commit does not ask again if they are running."""
         self.intent = ""
@@ -140,60 +148,6 @@ class WorkingCopy:
         copy.document.set_attributes(copy.cib, cib.items())
         copy.replace_configuration(clone(configuration_in(cib)))
         return copy
-
-    @property
-    def cib(self) -> Element:
-        """The `cib` element."""
-        return self.document.root
-
-    @property
-    def root(self) -> Element:
-        """The `configuration` element."""
-        return configuration_in(self.cib)
-
-    @cached_property
-    def index(self) -> NameIndex:
-        """The index of the current objects by name and reference."""
-        return NameIndex(self.document)
-
-    @property
-    def schema(self) -> str:
-        """The CIB's schema name, from `validate-with`."""
-        return self.cib.get("validate-with", "")
-
-    def objects(self) -> list[Element]:
-        """All objects in document order."""
-        return objects_of(self.root)
-
-    def find(self, identifier: str) -> Element | None:
-        """Return the object with this name or ID, preferring a resource to a node of the same name."""
-        found = self.find_all(identifier)
-        return found[0] if found else None
-
-    def find_all(self, identifier: str) -> list[Element]:
-        """Return all objects with this name or ID, nodes last."""
-        return self.index.objects(identifier)
-
-    def find_node(self, name: str) -> Element | None:
-        """Return the node with this name, or failing that, with this ID."""
-        nodes = [each for each in self.find_all(name) if each.tag == "node"]
-        return min(nodes, key=lambda each: each.get("uname") != name, default=None)
-
-    def names(self, *tags: str) -> list[str]:
-        """Return the names of the objects with the given XML tags, or of all objects."""
-        return [object_id(element) for element in self.objects() if not tags or element.tag in tags]
-
-    def node_names(self) -> list[str]:
-        """Return the names of the nodes in the `nodes` section."""
-        return self.names("node")
-
-    def member_names(self) -> list[str]:
-        """Return the names of the voting nodes."""
-        return list(voters(self.document))
-
-    def all_node_names(self) -> list[str]:
-        """Return the names of all nodes, including remote, guest and bundle nodes."""
-        return list(dict.fromkeys((*self.node_names(), *voteless_nodes(self.document))))
 
     @property
     def changed(self) -> bool:
@@ -351,7 +305,7 @@ class WorkingCopy:
         if isinstance(thing, Monitor):
             return self._add_monitor(thing)
         if isinstance(thing, RawXml):
-            return put_raw(self, thing, update)
+            return self.put_raw(thing, update)
         if isinstance(thing, User) and not self.uses_legacy_acls:
             return self._put_user(thing, update)
         previous = self._previous(thing)
@@ -393,6 +347,18 @@ class WorkingCopy:
             set_members(self, element, _members_of(thing))
         return element
 
+    def put_raw(self, thing: RawXml, update: bool) -> Element:
+        """Add a raw XML element. With `update`, replace any object with the same ID. Raises LanguageError."""
+        element = parse_xml(thing.text)
+        strip_text(element)
+        if tag_of(element) == "acl_user" and not self.uses_legacy_acls:
+            with suppress(NotExpressible):
+                return self.put(read(element), update)
+        check_object_tag(element)
+        if self.loading is None or self.loading.unmasks:
+            self.notices += unmask(element, self.previous_version)
+        return put_element(self, element, update)
+
     def previous_version(self, element: Element) -> Element | None:
         """Return the object that `element` redefines, even if this load or an earlier edit has removed it."""
         key = object_key(element)
@@ -412,15 +378,6 @@ class WorkingCopy:
         """
         open_references = None if self.loading is None else self.loading.open_references
         return Context(self.root, partial(self.index.is_used, without=previous), open_references)
-
-    def free_id(self, wanted: str) -> str:
-        """Return `wanted`, with a numeric suffix if that ID is in use."""
-        return self._context_without(None).free_id(wanted)
-
-    @property
-    def uses_legacy_acls(self) -> bool:
-        """Whether the CIB uses the ACL syntax from before schema pacemaker-2.0."""
-        return version_of(self.schema) < (2, 0)
 
     def _put_user(self, thing: User, update: bool) -> Element:
         """Add a legacy ACL user, moving its permissions into a generated role as a schema upgrade would."""
@@ -585,10 +542,6 @@ class WorkingCopy:
         for section in children(self.root):
             if section.tag == "fencing-topology" and not children(section):
                 self.document.remove(section)
-
-    def suggest(self, name: str, *tags: str) -> str:
-        """Return a "did you mean" suffix with the closest object name, or an empty string."""
-        return did_you_mean(name, self.names(*tags))
 
 
 def name_of(thing: ConfigurationObject) -> str:
