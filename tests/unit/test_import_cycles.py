@@ -1,9 +1,16 @@
-"""Modules have no circular imports. In the lab, this includes imports that only the type checker follows."""
+"""Modules have no circular imports. This includes imports in functions, on demand, and for the type checker.
+
+The contract `acyclic` in .importlinter also rejects cycles between the directories of a package.
+"""
 
 import ast
 from graphlib import TopologicalSorter
 
 from tests.run import CODE, ROOT
+
+PACKAGES = {*CODE, "bench"} - {"tests"}
+MUTUAL_TYPES = ("pengine.document.cluster_state", "pengine.working_set.cluster_model", "crmsh.shell.autosave")
+"""Modules whose classes refer to classes that refer back to them. Only their annotations may form a cycle."""
 
 
 def imports_of(node, with_types):
@@ -17,7 +24,7 @@ def imports_of(node, with_types):
         elif isinstance(child, ast.ImportFrom):
             yield child.module
             yield from (f"{child.module}.{alias.name}" for alias in child.names)
-        elif isinstance(child, ast.stmt):
+        elif isinstance(child, ast.stmt | ast.ExceptHandler | ast.match_case):
             yield from imports_of(child, with_types)
 
 
@@ -28,13 +35,33 @@ def import_graph(packages, with_types=False):
 
 
 def test_no_import_cycle_exists_at_run_time():
-    graph = import_graph({*CODE, "bench"} - {"tests"})
+    graph = import_graph(PACKAGES)
     assert "crmd.local_member" in graph["crmd.controller"]
     assert "cib.operations" in graph["manage.cib_backend"], "imports on demand count too"
     TopologicalSorter(graph).prepare()  # raises CycleError with the modules in the cycle
 
 
-def test_the_lab_has_no_import_cycle_even_for_types():
-    graph = import_graph(["lab"], with_types=True)
+def test_no_import_cycle_exists_for_types():
+    graph = import_graph(PACKAGES, with_types=True)
     assert "lab.simulator.infrastructure" in graph["lab.simulator.cluster"]
+    for name in MUTUAL_TYPES:
+        del graph[name]
     TopologicalSorter(graph).prepare()
+
+
+def test_imports_are_found_in_every_kind_of_block():
+    source = """
+if TYPE_CHECKING:
+    import for_types
+def function(value):
+    try:
+        import in_function
+    except ImportError:
+        import in_handler
+    match value:
+        case 1:
+            import in_case
+"""
+    at_run_time = {"in_function", "in_handler", "in_case"}
+    assert set(imports_of(ast.parse(source), with_types=False)) == at_run_time
+    assert set(imports_of(ast.parse(source), with_types=True)) == at_run_time | {"for_types"}
