@@ -11,6 +11,7 @@ docs/design/executor.md gives the safety argument. The rules are:
 - If the messaging layer dies, all possibly active resources are stopped in reverse start order.
 """
 
+from dataclasses import dataclass
 from typing import assert_never
 
 from ipc.immediate_monitor import POSTPONE
@@ -73,13 +74,30 @@ from lrmd.operation_queue import OperationQueues, is_delay_timer
 from lrmd.recurring_operations import RecurringSchedule, is_recurring_timer
 from lrmd.resource_registry import Registry
 from lrmd.resource_state import HistoryDeletion, JobKind, QueuedOperation, Recurring, ResourceQueue
-from lrmd.settings import ExecutorSettings
 from lrmd.stale_request_filter import Refusal, RequestGate
 from lrmd.start_parameters import ExecutionStep
 
 _GRACE_TIMER = "self-stop"
 _LEASE_TIMER = "lease"
 _SELF_PROBE_TIMER = "doubt:"
+
+
+@dataclass(frozen=True, slots=True)
+class ExecutorSettings:
+    """The executor's timeouts, in milliseconds, and its concurrency limit."""
+
+    kill_grace_ms: int = 2_000
+    """The delay between SIGTERM and SIGKILL."""
+    stuck_ms: int = 2_000
+    """The delay between SIGKILL and reporting an agent as unkillable."""
+    self_stop_grace_ms: int = 5_000
+    """How long an attached controller may take to stop everything after the messaging layer died."""
+    self_stop_timeout_ms: int = 20_000
+    """The timeout of a stop during a self-stop, unless an earlier stop request specified one."""
+    doubt_ms: int = 20_000
+    """How long a possibly active resource stays unknown before the executor probes it itself."""
+    max_parallel: int = 64
+    """The maximum number of concurrent resource operations. Fence agents and meta-data are not counted."""
 
 
 class Executor:

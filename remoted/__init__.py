@@ -3,6 +3,6 @@
 It takes the place of a member's heartbeat daemon and controller. Members connect to it over TLS
 (`crmd.remote_messages`), and it accepts requests from one of them, its owner.
 
-`remoted.machine` is the pure core, with the rules in `remoted.connection_takeover` and `remoted.lease`.
+`remoted.machine` is the pure core, with the rules of the lease in `remoted.lease`.
 `remoted.daemon` is the I/O shell.
 """

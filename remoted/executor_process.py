@@ -14,19 +14,22 @@ import msgspec
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor
 from heartbeat.lock_file import is_locked
+from heartbeat.realtime_scheduling import starved_ms
 from heartbeat.supervision.child_processes import Children
 from heartbeat.supervision.events import ProcessExited, ProcessStarted
+from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS
 from ipc import exit_codes
 from ipc.access.permission_table import Privilege, may
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.record import Note
 from ipc.module_command import module_command
+from ipc.pause_aware_timeout import PauseAwareTimeout
 from ipc.supervision import Attach, StopEverything, ViewState
+from ipc.system.boot_clock import boot_clock
 from ipc.transport import unix_sockets
 from lrmd.client import ExecutorClient
-from lrmd.messages import ControllerToExecutor, Hello
+from lrmd.messages import Agents, ControllerToExecutor, Hello, ListAgents
 from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan, SelfStopFinished
-from remoted.executor_hang_detector import ANSWER, HangWatch
 
 CONTROLLER = "crmd"
 """The client name from which the executor accepts action requests."""
@@ -35,6 +38,9 @@ LONGEST_PAUSE_S = 5.0
 """The maximum restart delay. The backoff is reset if the executor ran for longer than this."""
 _ENDS = {"exit code 0": exit_codes.OK, "exit code 1": exit_codes.ERROR}
 """The exit statuses of an executor that was told to stop all resources: success, or a failed stop."""
+_LIVENESS_REQUEST = ListAgents(0, standard="none")
+"""A cheap request that the executor's event loop answers in every state. The core never uses request number 0."""
+_LIVENESS_REPLY = Agents(0, ())
 
 
 def kill_orphaned_executor(directories: NodeDirectories) -> None:
@@ -48,6 +54,37 @@ def kill_orphaned_executor(directories: NodeDirectories) -> None:
     with contextlib.suppress(OSError, ValueError):
         if is_locked(lock) and (pid := int(lock.read_text(encoding="ascii"))) > 1:
             os.kill(pid, signal.SIGKILL)
+
+
+class _HangWatch:
+    """Detects a hung executor, which would neither monitor resources nor stop them when the lease expires.
+
+    The timeouts are the same as on a cluster node. Time during which the whole machine was paused does not count.
+    """
+
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
+        self._patience = PauseAwareTimeout("", ATTACH_MS, boot_clock())
+        self._heard = False
+
+    def record_activity(self) -> None:
+        """Record that the executor has sent a message."""
+        self._heard = True
+
+    async def until_it_hangs(self, ask: Callable[[ListAgents], None]) -> None:
+        """Wait until the executor stops responding. The callback `ask` is called periodically to request a response."""
+        step, starved = self._patience.step(boot_clock()), starved_ms(self._pid)
+        while True:
+            ask(_LIVENESS_REQUEST)
+            await asyncio.sleep((step.at - boot_clock()) / 1000)
+            now, before, starved = boot_clock(), starved, starved_ms(self._pid)
+            if self._heard:
+                self._heard, self._patience = False, PauseAwareTimeout("", HANG_MS, now)
+                step = self._patience.step(now)
+            elif (following := self._patience.fired(now, max(0, starved - before))) is not None:
+                step = following
+            else:
+                return
 
 
 class ExecutorProcess:
@@ -69,7 +106,7 @@ class ExecutorProcess:
         self._children = Children(directories, module_command, output, self._child_changed, self._child_note)
         self._exits: asyncio.Queue[str] = asyncio.Queue()
         self._pid = 0
-        self._watch = HangWatch(0)
+        self._watch = _HangWatch(0)
         self._watching: asyncio.Task[None] | None = None
         self._incarnation = 0
         self._stop_at = 0
@@ -130,7 +167,7 @@ class ExecutorProcess:
 
     def _child_changed(self, event: ProcessStarted | ProcessExited) -> None:
         if isinstance(event, ProcessStarted):
-            self._pid, self._watch = event.pid, HangWatch(event.pid)
+            self._pid, self._watch = event.pid, _HangWatch(event.pid)
             self._watching = asyncio.create_task(self._kill_when_it_hangs(event.pid))
             self._watching.add_done_callback(lambda done: done.cancelled() or done.result())
         else:
@@ -177,7 +214,7 @@ class ExecutorProcess:
                 self._post(ExecutorConnected())
                 async for message in self._client.events():
                     self._watch.record_activity()
-                    if message != ANSWER:
+                    if message != _LIVENESS_REPLY:
                         self._post(FromExecutor(message))
                 self._client.close()
                 self._client = None

@@ -36,6 +36,7 @@ from crmd.remote_messages import (
     MachineToMember,
     Ordered,
     Owned,
+    Rank,
     Release,
     Standing,
     TellState,
@@ -45,7 +46,6 @@ from ipc.node_options import START_STATE, StartState
 from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from lrmd.messages import OrderStamp, ResourceTable
-from remoted.connection_takeover import prevails
 from remoted.events import (
     VIEW,
     Effect,
@@ -205,7 +205,7 @@ class RemoteMachine:
             if claim.node != owner.node:
                 self._refuse(link, f"it is already connected to {self.owner} under the name {owner.node}")
                 return
-            if not prevails(claim, owner.standing):
+            if not _may_take_over(claim, owner.standing):
                 self._refuse(link, f"it is controlled by {self.owner}, which is still connected to it")
                 self._send_to_owner(Rival(member))
                 return
@@ -397,3 +397,17 @@ class RemoteMachine:
 
     def _note(self, level: Level, event: str, text: str) -> None:
         self._out.append(Note(level, event, text))
+
+
+def _may_take_over(claim: Claim, owner: Standing) -> bool:
+    """Return whether a connecting member may take over from the connected owner. See docs/design/membership.md."""
+    other = claim.standing
+    if other.member == owner.member:
+        return True
+    if claim.resumes:
+        return False  # a DC has since assigned the node to another member
+    if owner.member in claim.members and other.view >= owner.view:
+        return True  # both have the same DC, which is moving the connection
+    if other.rank is owner.rank is Rank.MAJORITY:
+        return other.view > owner.view
+    return other.rank > owner.rank

@@ -7,14 +7,16 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
+from cib.document import Document
 from cib.typed_views.claims import LEFT, Claim, ClaimKey, claims, ledger_element
+from cib.typed_views.status_view import HistoryEntryView, resource_history
 from crmd.claims import evidence
-from crmd.claims.from_histories import claims_in_histories
 from crmd.claims.holders import LastHolders
 from crmd.claims.identity import ConfiguredObjects, identity_of, with_unknown_parameters
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.operation_history import may_run
 from crmd.recorded.remote_node_states import state_of
-from lrmd.action_types import is_probe
+from lrmd.action_types import PROMOTED_EXITS, is_probe, may_be_active
 from lrmd.messages import (
     AgentName,
     AgentTraits,
@@ -59,7 +61,7 @@ class Ledger:
         document = self._cib.document
         self.was_missing = ledger_element(document) is None
         if self.was_missing:
-            for claim in claims_in_histories(document):
+            for claim in _claims_in_histories(document):
                 if evidence.needs_claims(AgentName(claim.standard, claim.provider, claim.type)):
                     self.put(with_unknown_parameters(claim))
         for claim in claims(document):
@@ -240,3 +242,28 @@ class Ledger:
 
 def _found(index: _Index, name: str) -> list[Claim]:
     return list(index[name].values()) if name in index else []
+
+
+def _claims_in_histories(document: Document) -> Iterator[Claim]:
+    """Yield a claim for each operation history that does not prove its resource to be stopped."""
+    for state in document.root.iterfind("status/node_state[@uname]"):
+        for history in state.iterfind("lrm/lrm_resources/lrm_resource"):
+            name = history.get("id", "")
+            entries = resource_history(document, state.get("id", ""), name)
+            if role := _role_in_history(entries, history.get("last-role", "")):
+                agent = (history.get("class", ""), history.get("provider", ""), history.get("type", ""))
+                yield Claim(state.get("uname", ""), name, *agent, promoted=role == "Promoted")
+
+
+def _role_in_history(entries: tuple[HistoryEntryView, ...], last_role: str) -> str:
+    singles = [each for each in entries if not each.interval_ms]
+    for entry in singles:
+        if entry.status == OperationStatus.PENDING and entry.operation != "monitor":
+            return "Promoted" if entry.operation in ("promote", "demote") else "Started"
+    results = tuple(each for each in singles if each.status != OperationStatus.PENDING)
+    if not results:
+        return last_role
+    last = max(results, key=lambda each: each.call_id)
+    if not may_run(results) or (last.operation == "monitor" and not may_be_active(last.rc, OperationStatus.DONE)):
+        return ""
+    return "Promoted" if last.rc in PROMOTED_EXITS or last.operation == "promote" else "Started"

@@ -4,9 +4,11 @@ Source: "Conditions and Asserts" in systemd.unit(5).
 """
 
 import contextlib
+import os
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 
 from ipc.files.atomic_write import replace_file
@@ -15,11 +17,13 @@ from ipc.files.permissions import make_directory
 from ipc.system.programs import systemctl
 from ipc.system.start_guard_files import guard_path, guarded_units
 from lrmd.systemd import drop_in
-from lrmd.systemd.fstab_guards import entries_to_guard
-from lrmd.systemd.guard_list import GuardList
+from lrmd.systemd.guard_list import GuardedDisk, GuardList
 from lrmd.systemd.resource_units import is_needed_by_machine
 from lrmd.systemd.start_permits import permit_paths
-from ocf.lib.fstab import read_fstab
+from ocf.lib import block_devices
+from ocf.lib.fstab import FstabEntry, read_fstab
+from ocf.lib.mounts import mounted_at, read_mounts
+from ocf.lib.system_mounts import SYSTEM_DIRECTORIES
 
 _VALID_NAME = re.compile(r"(?=.{,230}$)[\w:.\\-]+(@[\w:.\\@-]+)?\.[a-z]+", re.ASCII)
 _MOUNTS = (".mount", ".automount", ".swap")
@@ -89,7 +93,7 @@ def _guards(wanted: GuardList) -> dict[str, _Guard]:
             guards.setdefault(unit, _Guard(is_for_mount=unit.endswith(_MOUNTS))).owners.add(each.name)
     fstab = read_fstab()
     of_units = [each for each in fstab if each.mount_unit in guards]
-    for entry in (*of_units, *entries_to_guard(wanted.disks, fstab)):
+    for entry in (*of_units, *fstab_entries_to_guard(wanted.disks, fstab)):
         for unit in filter(_may_guard, entry.units):
             guards.setdefault(unit, _Guard(is_for_mount=True)).owners.add(entry.mount_unit)
     return guards
@@ -147,3 +151,39 @@ def _set_maintenance(units: Collection[str]) -> None:
             _maintenance_path(unit).unlink()
         for unit in filter(_may_guard, set(units) - present):
             _maintenance_path(unit).touch(0o644)
+
+
+def fstab_entries_to_guard(disks: Sequence[GuardedDisk], fstab: Sequence[FstabEntry]) -> Iterator[FstabEntry]:
+    """Yield the fstab entries that systemd must skip, because another node may have the disk mounted.
+
+    An entry that is mounted on another directory than the resource's may be the machine's own, named by mistake. It is
+    not guarded, and the agent's probe keeps the resource from starting.
+    """
+    numbers, mounts = cache(_device_numbers), read_mounts()
+
+    def is_entry_of(disk: GuardedDisk, entry: FstabEntry) -> bool:
+        if block_devices.link_of(entry.device) == block_devices.link_of(disk.device):
+            return True
+        if numbers(entry.device):
+            return bool(numbers(entry.device) & numbers(disk.device))
+        # A logical volume or DRBD device is missing on a passive node.
+        return _is_disk(entry.device) and entry.directory == os.path.normpath(disk.directory)
+
+    for disk in disks:
+        entries = [each for each in fstab if is_entry_of(disk, each)]
+        if any(each.directory in SYSTEM_DIRECTORIES for each in entries):
+            continue
+        for entry in entries:
+            is_elsewhere = entry.directory != os.path.normpath(disk.directory)
+            if not (is_elsewhere and entry.is_mounted_at_boot and mounted_at(mounts, entry.directory)):
+                yield entry
+
+
+def _is_disk(device: str) -> bool:
+    return block_devices.link_of(device).startswith("/dev/")
+
+
+def _device_numbers(device: str) -> frozenset[block_devices.Number]:
+    """Return a disk's device numbers. The disks are scanned for a UUID or label only on a machine without udev."""
+    found = block_devices.numbers_of(device, search=not os.path.isdir("/dev/disk")) if _is_disk(device) else None
+    return found or frozenset()

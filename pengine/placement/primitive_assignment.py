@@ -12,7 +12,6 @@ from pengine.placement.colocation_scores import any_available, apply_colocation
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.node_ranking import best_nodes, find_usable_nodes
 from pengine.placement.readiness import readier_node
-from pengine.placement.remote_node_evacuation import evacuating_member
 from pengine.placement.undo_assignment import cancel_start, unassign
 from pengine.placement.utilization import ban_insufficient_nodes
 from pengine.status.resource_state import current_node
@@ -57,7 +56,7 @@ def assign_primitive(
             prefer = prefer if prefer is not None else most_capable
         choose_node(cluster, resource, prefer, stop_if_fail)
     is_unplaced = resource.is_connection and resource.managed and resource.placement.assigned is None
-    if is_unplaced and (member := evacuating_member(cluster, resource)) is not None:
+    if is_unplaced and (member := _evacuating_member(cluster, resource)) is not None:
         resource.placement.next_role = STARTED
         assign_to_node(cluster, resource, member, forced=True, stop_if_fail=stop_if_fail)
     resource.placement.assigning = False
@@ -197,6 +196,35 @@ def assign_to_node(
         # A capacity that the node does not declare stays at 0 instead of becoming negative.
         node.utilization[name] = node.utilization[name] - value if name in node.utilization else 0
     record_output(cluster, CapacityUse(resource.id, node.name, resource.utilization))
+
+
+def _evacuating_member(cluster: Cluster, connection: Resource) -> Node | None:
+    """Choose a cluster node to connect to a remote node temporarily, so that the resources there can be stopped.
+
+    This is used when normal placement finds no node for the connection resource. Bans, fail counts and `target-role`
+    are still respected. Return None if no node is suitable.
+
+    A cluster node that is in standby or shutting down normally runs no connections. If no other node can run the
+    connection, Pacemaker fences the remote node. Pacekeeper connects through such a node instead. The next scheduler
+    run finds that the connection cannot stay, so it moves the remote node's resources away and stops the connection.
+    """
+    remote = cluster.node_by_id.get(connection.id.lower())
+    if not (cluster.state.as_run and cluster.options.fencing_enabled) or remote is None or remote.kind != "remote":
+        return None
+    if remote.is_guest or not (remote.may_run_something or (remote.unclean and not remote.is_known_down)):
+        return None
+    if connection.removed or connection.found.failed or any(map(_is_up, connection.found.running_on)):
+        return None
+    scores = connection.placement.allowed.scores
+    members = (
+        node for node in cluster.nodes if _is_up(node) and not (node.is_remote_kind or node.pending or node.maintenance)
+    )
+    allowed = (node for node in members if scores[node.index] >= 0)
+    return max(allowed, key=lambda node: (not node.shutdown, scores[node.index]), default=None)
+
+
+def _is_up(node: Node) -> bool:
+    return node.online and not node.unclean
 
 
 def _is_lost_and_drained(cluster: Cluster, connection: Resource) -> bool:

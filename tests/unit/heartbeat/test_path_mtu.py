@@ -11,8 +11,8 @@ from heartbeat.command import render_status
 from heartbeat.crypto.datagram_auth import SALT_BYTES, DatagramSealer
 from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Status
+from heartbeat.network.link_manager import BUFFERED_ROUNDS, fit_buffers, round_bytes
 from heartbeat.network.link_mtu import FORGOTTEN_AFTER, HURRY, REPORTED_PATHS_MAX, ROUND_MS, LinkSizes, round_ms
-from heartbeat.network.socket_buffer_sizes import ROUNDS, fit_buffers, round_bytes
 from heartbeat.packets import Heartbeat, SizeReport, ViewId
 from ipc.time_units import Milliseconds
 from tests.unit.heartbeat.test_message_auth import keys
@@ -175,6 +175,6 @@ def test_unprivileged_daemon_names_the_required_sysctls() -> None:
     with Unprivileged(type=socket.SOCK_DGRAM) as sock:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1)
-        wanted = ROUNDS * round_bytes(NODES)
+        wanted = BUFFERED_ROUNDS * round_bytes(NODES)
         assert fit_buffers(sock, NODES) == [f"net.core.rmem_max={wanted}", f"net.core.wmem_max={wanted}"]
         assert sock.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) == 200_000

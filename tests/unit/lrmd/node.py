@@ -31,7 +31,7 @@ from lrmd.events import (
     UnfinishedOperation,
     ViewChanged,
 )
-from lrmd.executor import Executor
+from lrmd.executor import Executor, ExecutorSettings
 from lrmd.messages import (
     AgentName,
     Cancel,
@@ -44,7 +44,6 @@ from lrmd.messages import (
     OrderStamp,
     ResourceTable,
 )
-from lrmd.settings import ExecutorSettings
 
 DUMMY = AgentName("ocf", "heartbeat", "Dummy")
 WALL = 1_700_000_000

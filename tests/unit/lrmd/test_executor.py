@@ -6,6 +6,7 @@ import pytest
 from ipc.log.record import Note
 from lrmd.agent_timeouts import is_run_timer
 from lrmd.events import AgentNotRun, AgentsFound, CrmdConnected, CrmdGone, FindAgents, TimerFiredWithoutLocks
+from lrmd.executor import ExecutorSettings
 from lrmd.messages import (
     Accepted,
     Acknowledge,
@@ -24,7 +25,6 @@ from lrmd.messages import (
     ResourceTable,
     RunOnce,
 )
-from lrmd.settings import ExecutorSettings
 from tests.unit.lrmd.node import DUMMY, STAMP, WALL, Node, operation
 
 SIGTERM, SIGKILL = 15, 9

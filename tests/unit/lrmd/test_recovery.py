@@ -3,8 +3,8 @@
 from ipc.log.record import Note
 from ipc.supervision import ViewState
 from lrmd.events import CrmdConnected, LeftoverGone, SavedResource, SupervisorConnected, ViewChanged
+from lrmd.executor import ExecutorSettings
 from lrmd.messages import Acknowledge, AgentName, Finished, Hello, OcfExit, OperationStatus, ResourceTable, RunOnce
-from lrmd.settings import ExecutorSettings
 from tests.unit.lrmd.node import DUMMY, WALL, Node, RunDirectory, operation
 
 SIGTERM, SIGKILL = 15, 9

@@ -9,7 +9,7 @@ from ipc.system import start_guard_files
 from ipc.system.programs import ProgramResult
 from lrmd.classes.agent_class import AgentNotFound
 from lrmd.messages import AgentName, Operation
-from lrmd.systemd import drop_in, fstab_guards, start_guards, start_permits
+from lrmd.systemd import drop_in, start_guards, start_permits
 from lrmd.systemd.guard_list import GuardedDisk, GuardedUnit, GuardList
 from manage.agents.agent_process import finder
 from ocf.lib.fstab import FstabEntry
@@ -79,7 +79,7 @@ def test_the_units_of_an_fstab_entry_have_systemds_names():
 def test_only_entries_of_the_shared_disk_are_guarded(monkeypatch, lines, guarded):
     numbers = {"/dev/shared": {(8, 1)}, "LABEL=shared": {(8, 1)}, "/dev/local": {(8, 2)}}
     monkeypatch.setattr("ocf.lib.block_devices.numbers_of", lambda device, **_: numbers.get(device))
-    monkeypatch.setattr(fstab_guards, "read_mounts", lambda: parse_mountinfo("9 1 8:1 / /home rw - ext4 disk rw"))
+    monkeypatch.setattr(start_guards, "read_mounts", lambda: parse_mountinfo("9 1 8:1 / /home rw - ext4 disk rw"))
     fstab = [FstabEntry(*line.split(), ()) for line in lines.split(",")]
-    found = fstab_guards.entries_to_guard([GuardedDisk("/dev/shared", "/srv/")], fstab)
+    found = start_guards.fstab_entries_to_guard([GuardedDisk("/dev/shared", "/srv/")], fstab)
     assert [each.directory for each in found] == guarded
