@@ -555,7 +555,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if self._detector.is_superseded(word.sender):
             return []
         effects: list[Effect] = [*self._draining.on_announcement(word, now)]
-        if word.remains == "empty" and not self._supervisor.fencing:
+        if word.remains == "empty" and not self._supervisor.is_fencing_enabled:
             effects += self._detector.suspect(
                 word.sender, "the node's heartbeat daemon died, and all its resources have stopped", now
             )

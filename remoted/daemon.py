@@ -333,11 +333,11 @@ def _run_with_log(directories: NodeDirectories, file: LogFile, bound: socket.soc
     log = NoteLog(out=file, process=PROCESS)
     log.configure(os.uname().nodename, 0)
 
-    async def live() -> int:
+    async def serve_in_loop() -> int:
         return await RemoteDaemon(directories, log, context, os.environ.pop("NOTIFY_SOCKET", "")).serve(bound)
 
     try:
-        return asyncio.run(live())
+        return asyncio.run(serve_in_loop())
     finally:
         log.close()
 

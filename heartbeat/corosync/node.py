@@ -440,7 +440,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         effects: list[CorosyncEffect] = []
         for each in change.left:
             incarnation = self._views.incarnation_of(each.process)
-            if each.reason == "procdown" and incarnation is not None and not self._supervisor.fencing:
+            if each.reason == "procdown" and incarnation is not None and not self._supervisor.is_fencing_enabled:
                 # The node's resources are still running, and its crash announcements will arrive only later.
                 effects += self._draining.on_announcement(
                     LastWord(incarnation, "emptying", self._timeouts.deadtime_ms), now

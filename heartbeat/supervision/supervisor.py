@@ -163,7 +163,7 @@ class Supervisor:
         return self._controller
 
     @property
-    def fencing(self) -> bool:
+    def is_fencing_enabled(self) -> bool:
         """Whether fencing is enabled, as last reported by the controller."""
         return self._fencing
 
