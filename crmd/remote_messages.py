@@ -22,7 +22,6 @@ REPLACED_MS = 10_000
 START_GUARDS = "start-guards"
 """The entry in `RemoteState.knows` of a remote node that accepts a `GuardList`."""
 INSPECTION_S = 30
-INSPECTION_BYTES_MAX = 256 * 1024
 
 
 def silence_ms(deadtime_ms: int) -> int:

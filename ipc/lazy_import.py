@@ -15,8 +15,10 @@ Attributes of the proxy can only be called; constants are not accessible through
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from importlib import import_module
+lazy from importlib.util import find_spec, module_from_spec
 
 _put_off: set[str] = set()
 _rare: set[str] = set()
@@ -43,6 +45,15 @@ def on_demand(module: str, *, preload: bool = True) -> _Module:
     """
     (_put_off if preload else _rare).add(module)
     return _Module(module)
+
+
+def skip_package_init(package: str) -> None:
+    """Make a package's modules importable without running its `__init__.py`, which would import all of them.
+
+    The names that `__init__.py` defines are then missing in the whole process, so only an entry point may call this.
+    """
+    if package not in sys.modules and (spec := find_spec(package)) is not None:
+        sys.modules[package] = module_from_spec(spec)
 
 
 def import_deferred_modules(*, including_rare: bool = False) -> None:

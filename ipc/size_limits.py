@@ -21,6 +21,8 @@ IMPORT_BYTES_MAX = 8 * MIB
 """The fixed limit for each file that `crm configure import` reads."""
 SMALL_FILE_BYTES_MAX = MIB
 """The fixed limit for certificates, keys and similar files."""
+INSPECTION_BYTES_MAX = 256 * 1024
+"""The fixed limit for the output of a program that inspects a node."""
 
 
 class Limits:

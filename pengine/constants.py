@@ -67,6 +67,9 @@ THEN_CANCELS_FIRST = 1 << 20
 ABSENT = -(1 << 50)
 """The value in a score table for a node that is not among the resource's allowed nodes."""
 
+ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
+"""The agents that manage a virtual IP."""
+
 # The values of `Action.reason` that explanations depend on. The wording is Pacemaker's.
 REASON_NO_QUORUM = "no quorum"
 REASON_QUORUM_FREEZE = "quorum freeze"

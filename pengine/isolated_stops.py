@@ -9,8 +9,8 @@ from graphlib import CycleError, TopologicalSorter
 from msgspec.structs import replace
 
 from cib.values.attribute_names import base_name
+from pengine.constants import ADDRESSES
 from pengine.document.cluster_state import ClusterState, NodeStatus
-from pengine.explain.service_availability import ADDRESSES
 from pengine.graph import NODE_JOBS_MAX, RSC_OP, Action, Graph
 from pengine.in_flight_action_filter import component_of
 from pengine.incremental.independent_resource_sets import Components

@@ -10,9 +10,10 @@ import os
 import signal
 from contextlib import suppress
 
-from crmd.remote_messages import INSPECTION_BYTES_MAX, INSPECTION_S, Inspected
+from crmd.remote_messages import INSPECTION_S, Inspected
 from ipc import entry_points, exit_codes
 from ipc.module_command import child_command
+from ipc.size_limits import INSPECTION_BYTES_MAX
 from ipc.system import syscalls
 
 PROGRAMS = {

@@ -1,15 +1,31 @@
 """Input and output of the helper programs that read a JSON query or print a JSON result."""
 
+import gc
+import os
 import signal
 import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from typing import NoReturn
 
 import msgspec
 
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
+
+_GC_THRESHOLD = 50_000
+
+
+def run_inspection(main: Callable[[], object]) -> NoReturn:
+    """Run the main function of a short process that a move waits for, and exit.
+
+    Garbage collections during the lazy imports and Python's normal shutdown would take much of its time.
+    """
+    gc.set_threshold(_GC_THRESHOLD)
+    main()
+    sys.stdout.flush()
+    os._exit(0)
 
 
 def read_query[Query](kind: type[Query], name: str) -> Query:

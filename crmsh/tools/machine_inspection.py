@@ -2,9 +2,15 @@
 
 import sys
 
-from crmsh.tools.json_queries import read_query
-from host.health.service_files.baselines import answer
+from crmsh.tools.json_queries import read_query, run_inspection
 from host.health.service_files.items import MachineQuestion
+lazy from host.health.service_files.baselines import answer
+
+
+def main() -> None:
+    """Print the compressed description."""
+    sys.stdout.buffer.write(answer(read_query(MachineQuestion, "question about the machine")))
+
 
 if __name__ == "__main__":
-    sys.stdout.buffer.write(answer(read_query(MachineQuestion, "question about the machine")))
+    run_inspection(main)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sys
 
-from crmd.remote_messages import INSPECTION_BYTES_MAX
-from crmsh.tools.json_queries import read_query
-from host.health.service_files.examination import answer
+from crmsh.tools.json_queries import read_query, run_inspection
 from host.health.service_files.items import Question
+from ipc.size_limits import INSPECTION_BYTES_MAX
+lazy from host.health.service_files.examination import answer
 
 
 def main() -> None:
@@ -19,4 +19,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    run_inspection(main)

@@ -4,16 +4,29 @@ from __future__ import annotations
 
 import signal
 import sys
+import time
+from collections.abc import Callable, Iterator
 
 import msgspec
 
+from cib.document import Document
+from crmsh.tools.json_queries import run_inspection
 from host.health.failover.node_facts import Scope
-from host.health.node_inspection import inspect_local_node
+from host.health.observation import Observation
+from ipc.lazy_import import skip_package_init
 from ipc.transport.safe_decoding import from_json
 from manage.cib_backend import LiveBackend, own_name
+from pengine.local_timezone import process_zone
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
+from pengine.working_set.nodes import find_node
+lazy from host.health.failover.local_checks import check_local_node
+lazy from host.health.local_inspection import inspect_local_node
 
 SECONDS_MAX = 20
 """The time limit, so that a hung disk does not delay the other results."""
+FAILOVER_S_MAX = 12.0
+"""How long after the start of an inspection a failover check may still begin."""
 
 
 def main() -> None:
@@ -21,13 +34,30 @@ def main() -> None:
 
     Each line is flushed immediately, so that it is not lost if a later check times out.
     """
+    skip_package_init("pyroute2")  # The checks use a fifth of its modules.
+    scope = from_json(question, Scope) if (question := sys.stdin.buffer.read()) else None
+    # Naming a function imports its module. That takes seconds on an overloaded node, so it precedes the time limits.
+    _ = inspect_local_node if scope is None else check_local_node
     signal.alarm(SECONDS_MAX)
     backend = LiveBackend()
-    scope = from_json(question, Scope) if (question := sys.stdin.buffer.read()) else None
-    for sight in inspect_local_node(backend.read, own_name(backend), scope):
+    for sight in _observe(backend.read, own_name(backend), scope):
         sys.stdout.buffer.write(msgspec.json.encode(sight) + b"\n")
         sys.stdout.buffer.flush()
 
 
+def _observe(read: Callable[[], bytes], name: str, scope: Scope | None) -> Iterator[Observation]:
+    """Inspect this node, whose name is `name`. With `scope`, run only failover checks. `read` returns the CIB."""
+    deadline = time.monotonic() + FAILOVER_S_MAX
+    document = Document.from_bytes(read(), "the CIB")
+    cluster = read_cluster(unpack(document, process_zone()), int(time.time()))
+    node = find_node(cluster, name, name)
+    if node is None:
+        return
+    if scope is None:
+        yield from inspect_local_node(document, cluster, node, read, deadline)
+    else:
+        yield from (Observation(failover=each) for each in check_local_node(cluster, node, deadline, scope))
+
+
 if __name__ == "__main__":
-    main()
+    run_inspection(main)

@@ -2,7 +2,7 @@
 
 from crmsh.tools.json_queries import answer_query
 from host.health.service_files.new_units import describe_units
-from manage.wizards.service_checks import UnitQuery
+from manage.wizards.unit_reports import UnitQuery
 
 if __name__ == "__main__":
     answer_query(UnitQuery, "question about units", describe_units)

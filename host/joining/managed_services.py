@@ -14,8 +14,7 @@ from manage.agents.manual_operations import operation_on
 from manage.configuration.systemd_units_check import is_unit_active
 from manage.status.conditions import cluster_of
 from ocf.lib.mounts import mounted_at, read_mounts
-from pengine.constants import BUNDLE, CLONE, PRIMITIVE
-from pengine.explain.service_availability import ADDRESSES
+from pengine.constants import ADDRESSES, BUNDLE, CLONE, PRIMITIVE
 
 
 def managed_services(document: Document) -> tuple[ManagedService, ...]:

@@ -8,7 +8,7 @@ import os
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from typing import Any, Protocol
+from typing import Any, ClassVar, Protocol
 
 from pyroute2.netlink import (
     NLM_F_ACK,
@@ -17,10 +17,12 @@ from pyroute2.netlink import (
     NLM_F_REQUEST,
     NLMSG_DONE,
     NLMSG_ERROR,
+    rtnl,
 )
-from pyroute2.netlink.rtnl import RTM_GETLINK, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR, RTMGRP_LINK
+from pyroute2.netlink.marshal import Marshal
+from pyroute2.netlink.rtnl.ifaddrmsg import ifaddrmsg
 from pyroute2.netlink.rtnl.ifinfmsg import ifinfmsg
-from pyroute2.netlink.rtnl.marshal import MarshalRtnl
+from pyroute2.netlink.rtnl.rtmsg import rtmsg
 
 _DUMPS = 20
 """The maximum number of attempts at a dump that concurrent changes interrupt."""
@@ -54,8 +56,15 @@ def message(kind: Any, **fields: object) -> Message:  # noqa: ANN401
     return made  # type: ignore[no-any-return]
 
 
-class _Decoder(MarshalRtnl):  # type: ignore[misc]
+class _Decoder(Marshal):  # type: ignore[misc]
     """Decodes only the messages that a filter selects. Decoding a full Internet routing table takes minutes."""
+
+    # pyroute2's own table, in `MarshalRtnl`, would import asyncio and all decoders for traffic control.
+    msg_map: ClassVar = {
+        **dict.fromkeys((rtnl.RTM_NEWLINK, rtnl.RTM_DELLINK), ifinfmsg),
+        **dict.fromkeys((rtnl.RTM_NEWADDR, rtnl.RTM_DELADDR), ifaddrmsg),
+        rtnl.RTM_NEWROUTE: rtmsg,
+    }
 
     def __init__(self, wanted: Filter | None) -> None:
         super().__init__()
@@ -113,7 +122,7 @@ class RouteSocket:
 
     def link(self, **fields: object) -> Message:
         """Return the interface that the fields of an `ifinfmsg` select. Raises OSError."""
-        return self.request(RTM_GETLINK, 0, message(ifinfmsg, **fields))[0]
+        return self.request(rtnl.RTM_GETLINK, 0, message(ifinfmsg, **fields))[0]
 
     def close(self) -> None:
         self._socket.close()
@@ -123,7 +132,7 @@ def subscribe_to_interfaces() -> socket.socket:
     """Return a non-blocking socket that receives the changes of interfaces and addresses. Raises OSError."""
     connection = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE)
     try:
-        connection.bind((0, RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR))
+        connection.bind((0, rtnl.RTMGRP_LINK | rtnl.RTMGRP_IPV4_IFADDR | rtnl.RTMGRP_IPV6_IFADDR))
     except OSError:
         connection.close()
         raise

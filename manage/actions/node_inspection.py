@@ -8,8 +8,6 @@ import msgspec
 
 from cib.document import Document
 from crmd.client import Client, ClientError
-from crmd.remote_access.credential_files import UnusableFile
-from crmd.remote_access.remote_node_certificates import member_context
 from crmd.remote_messages import INSPECTION_S, Inspect, Inspected
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -17,6 +15,8 @@ from ipc.transport.safe_decoding import from_json
 from manage.actions.remote_node_requests import CONNECT_S, JoinedMachine, NoAnswer, ask_machine, joined_machines
 from manage.actions.run_on_nodes import is_local_node
 from manage.status.queries import active_nodes
+lazy from crmd.remote_access.credential_files import UnusableFile
+lazy from crmd.remote_access.remote_node_certificates import member_context
 
 
 def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:

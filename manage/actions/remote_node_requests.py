@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import socket
-import ssl
 import time
 from dataclasses import dataclass
+lazy import ssl
 
 import msgspec
 
 from cib.configuration import MachineAddress, nodes, remote_nodes
 from cib.document import Document
-from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, fingerprint
-from crmd.remote_messages import INSPECTION_BYTES_MAX, Inspect, Knock, Trust
+from crmd.remote_messages import Inspect, Knock, Trust
+from ipc.size_limits import INSPECTION_BYTES_MAX
 from ipc.transport.framing import FrameReader, FrameTooLarge, encode_frame
 from ipc.transport.safe_decoding import msgpack_decoder
+lazy from crmd.remote_access.remote_node_certificates import CERTIFICATE_ATTRIBUTE, fingerprint
 
 CONNECT_S = 10.0
 _ANSWER_BYTES_MAX = 2 * INSPECTION_BYTES_MAX

@@ -13,7 +13,6 @@ from manage.actions.action_error import ActionError
 from manage.actions.edit_configuration import edit
 from manage.actions.move_and_ban import CLEAR_COMMAND, Constrained, intending_move, move
 from manage.actions.move_constraints import clear_preferences, lift_ban, move_constraints_of, prefer
-from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend, read_cib
 from manage.configuration.comments import set_comments
 from manage.configuration.sections import section_for
@@ -23,9 +22,10 @@ from manage.effects.goals import Goal
 from manage.effects.prediction import PredictedEffects
 from manage.effects.service_states import ServiceStates
 from manage.effects.verdict import Verdict, awaits_score, crashes_on_target
-from manage.effects.watching import ChangeWatch, OnProgress
-from manage.simulation.placement_explanation import remedies_for, text_lines
-from pengine.explain.first_cause import CauseTracer
+lazy from manage.actions.wait_idle import PendingActions
+lazy from manage.effects.watching import ChangeWatch, OnProgress
+lazy from manage.simulation.placement_explanation import remedies_for, text_lines
+lazy from pengine.explain.first_cause import CauseTracer
 
 CRASH_WATCH_S = 5
 """How long a moved service is watched for a crash. It already serves its clients during that time."""

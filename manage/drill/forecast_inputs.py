@@ -18,27 +18,27 @@ from cib.values.attribute_names import base_name
 from cib.values.scalars import leading_integer
 from crmd.client import Client, ClientError, names_server
 from crmd.incidents.operation_timings import TASKS, Starts, Timed
-from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
 from crmd.messages import Disks, FencingChecked
-from heartbeat.config.corosync_conf import BadConf, parse
-from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync import config_files, library_bindings
-from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.messages import Status
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.node_name import local_node_name
 from manage.actions.run_on_nodes import map_nodes
-from manage.actions.sbd import longest_wait
 from manage.cib_backend import Backend
 from manage.drill.quorum import Votes, corosync_votes
-from manage.history.incidents import decode_incidents
 from manage.replication.replica_sync_state import Reading
-from manage.replication.state_collection import query_instances
-from manage.status.controller_status import fencing_views
 from manage.status.failover_readiness import ServiceFailover
 from manage.status.model import FencingView
 from pengine.working_set.cluster_model import Cluster
 from stonith.agent_metadata import FenceAgentMetadata, MetadataError, parse_metadata
+lazy from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
+lazy from heartbeat.config.corosync_conf import BadConf, parse
+lazy from heartbeat.config.ha_cf import read_ha_cf
+lazy from heartbeat.corosync import config_files, library_bindings
+lazy from heartbeat.corosync.timeouts import read_timeouts
+lazy from manage.actions.sbd import longest_wait
+lazy from manage.history.incidents import decode_incidents
+lazy from manage.replication.state_collection import query_instances
+lazy from manage.status.controller_status import fencing_views
 
 
 class Evidence(Struct, frozen=True):

@@ -8,7 +8,6 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 
 import msgspec
-from msgspec import Struct
 from msgspec.structs import replace
 
 from crmd.client import ClientError
@@ -29,6 +28,7 @@ from manage.status.failover_readiness import DataPlace
 from manage.wizards.parameter_types import split_paths, unit_names
 from manage.wizards.postgresql_checks import Checked
 from manage.wizards.rendering import unit_resources
+from manage.wizards.unit_reports import UnitQuery, UnitReport
 
 _LIMIT_S = 20.0
 _PLACES: dict[DataPlace, str] = {
@@ -42,27 +42,6 @@ for unit; do
   ! systemctl is-active --quiet -- "$unit" 2>/dev/null || printf 'running %s\\n' "$unit"
 done
 """
-
-
-class UnitQuery(Struct, frozen=True):
-    """A request to describe units. The other fields are paths or patterns that need no declaration."""
-
-    units: list[str]
-    mounted: list[str]
-    replicated: list[str]
-    disposable: list[str]
-    files: list[str]
-
-
-class UnitReport(Struct, frozen=True):
-    """A node's report about a unit."""
-
-    is_running: bool
-    parts: list[str]
-    """The units that an umbrella unit starts."""
-    addresses: list[str]
-    """The values for `check_tcp` that pass now."""
-    data: dict[str, DataPlace]
 
 
 def check_service_units(copy: WorkingCopy, values: Mapping[str, str]) -> Checked:

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from functools import cache, partial
 from types import TracebackType
 
-from pyroute2 import netns
 from pyroute2.netlink import NLA_F_NESTED, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, nla, nlmsg, rtnl
 from pyroute2.netlink.rtnl.ifaddrmsg import (
     IFA_F_DADFAILED,
@@ -21,6 +20,7 @@ from pyroute2.netlink.rtnl.ifaddrmsg import (
 )
 from pyroute2.netlink.rtnl.ifinfmsg import IFF_LOOPBACK, IFF_NOARP, IFF_RUNNING, IFF_UP, ifinfmsg
 from pyroute2.netlink.rtnl.rtmsg import rtmsg
+lazy from pyroute2 import netns
 
 from ipc.files.descriptors import exclusive_lock
 from ipc.system.netlink import Filter, Message, RouteSocket, local_address, message

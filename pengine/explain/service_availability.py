@@ -16,7 +16,7 @@ from cib.values.attribute_names import LEFT_RUNNING, base_name
 from cib.values.other_manager_attribute import OTHER_MANAGER
 from cib.values.scalars import INFINITY, leading_integer, score_or
 from ipc.text.formatting import abbreviated, join_words
-from pengine.constants import BUNDLE, CLONE, IN_GRAPH, PRIMITIVE, PROMOTED, PSEUDO, STOPPED
+from pengine.constants import ADDRESSES, BUNDLE, CLONE, IN_GRAPH, PRIMITIVE, PROMOTED, PSEUDO, STOPPED
 from pengine.document.cluster_state import HistoryEntry
 from pengine.document.constraints import ColocationDefinition
 from pengine.explain.actual_state import needs_promotion, state_of_resources
@@ -34,7 +34,6 @@ from pengine.working_set.constraint_types import FailedOperation, StartRetry
 from pengine.working_set.nodes import is_connecting
 from pengine.working_set.operation_settings import find_operation, operation_meta
 
-ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
 _INTERRUPTING = ("start", "stop", "promote", "demote")
 _BEGINNING = ("start", "promote", "migrate_from")
 _NAMED_MAX = 4

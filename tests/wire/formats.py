@@ -27,7 +27,12 @@ FORMATS = {
     "nodes: in the group of Corosync": (PACKED, "heartbeat.corosync.messages:GroupMessage"),
     "nodes: controllers": (PACKED, "crmd.peer_messages:PeerMessage"),
     "nodes: incidents": (JSON, "crmd.incidents.storage:NodeIncidents", "crmd.incidents.files:NodeIncidents"),
-    "nodes: a look around": (JSON, "host.health.node_inspection:Observation", "host.health.surroundings:Observation"),
+    "nodes: a look around": (
+        JSON,
+        "host.health.observation:Observation",
+        "host.health.node_inspection:Observation",
+        "host.health.surroundings:Observation",
+    ),
     "nodes: secrets": (PACKED, "crmd.secret_sync.messages:SecretsMessage"),
     "nodes: a secret": (PACKED, "crmd.secret_sync.records:SecretRecord"),
     "disk: the version of a secret": (JSON, "crmd.secret_sync.records:VersionFile"),

@@ -10,7 +10,6 @@ from crmd.recorded.fencer_adapter import devices_of
 from host.health.failover.comparison import REMEDIES
 from host.health.failover.node_facts import NodeFacts
 from lrmd.execution_outcome import printable
-from manage.actions.fence_device_checks import FencingTest
 from manage.common.suggested_fix import advise
 from manage.configuration.fencing_check import fencing_device_sets, watchdog_nodes
 from manage.drill import remediation_advice
@@ -21,6 +20,7 @@ from manage.status.stopped_resources import listed
 from stonith.bmc_ownership import IPMI_AGENTS, is_bmc
 from stonith.device import Device, is_same_node
 from stonith.host_mapping import in_static_list, may_fence
+lazy from manage.actions.fence_device_checks import FencingTest
 
 
 class FencingReadiness:

@@ -17,7 +17,6 @@ from ipaddress import ip_address, ip_network
 from msgspec.structs import replace
 
 from cib.catalogue.resource_meta import DISPOSABLE_DATA, EXCLUDE_FILES, FILES, REPLICATED_DATA
-from host.health.failover import servers
 from host.health.failover.dependencies import StartOrder, ancestry, primitives_of
 from host.health.failover.listeners import Listeners
 from host.health.failover.node_facts import NodeFacts, ResourceFacts, Scope
@@ -35,7 +34,6 @@ from host.health.service_files import packages, sources
 from host.health.service_files.data_directories import DataDeclaration
 from host.health.service_files.items import Item
 from host.health.service_files.listing import FileList
-from host.health.service_files.machine_facts import local_software
 from host.health.service_files.path_rules import is_excluded
 from ipc.access.secret_files import MARK, NoSecret, read_secret
 from ipc.access.secret_masking import MASK
@@ -49,17 +47,18 @@ from lrmd.systemd import drop_in
 from lrmd.systemd.resource_units import units_of
 from manage.agents.agent_process import finder
 from manage.agents.manual_operations import operation_on
-from manage.wizards.parameter_types import split_paths
-from ocf import apache, nginx
 from ocf.agent import AgentError, Call
 from ocf.lib import process_search
 from ocf.lib.block_devices import path_of, tag_of
 from ocf.lib.netlink import Kernel
 from ocf.lib.run_program import SYSTEM_PATH
-from pengine.constants import CLONE, STOPPED
-from pengine.explain.service_availability import ADDRESSES
+from pengine.constants import ADDRESSES, CLONE, STOPPED
 from pengine.working_set.cluster_model import Cluster, Node, Resource
 from stonith.bmc_ownership import IPMI_AGENTS
+lazy from host.health.failover import servers
+lazy from host.health.service_files.machine_facts import local_software
+lazy from manage.wizards.parameter_types import split_paths
+lazy from ocf import apache, nginx
 
 _REPORT_S = 0.2
 """How often results are sent, so that few are lost if a later check hangs."""
@@ -355,12 +354,11 @@ def _check_device(needs: Requirements, device: str) -> None:
 def _check_ocf_service(
     needs: Requirements, kind: str, launch: Launch, given: Mapping[str, str], *, is_passive: bool
 ) -> None:
-    for agent, check in ((nginx.AGENT, servers.check_nginx_agent), (apache.AGENT, servers.check_apache)):
-        if kind == agent.name:
-            check(
-                needs, Call({each.name: each for each in agent.parameters}, launch.environment), is_passive=is_passive
-            )
-            return
+    if kind in ("nginx", "apache"):
+        agent = nginx.AGENT if kind == "nginx" else apache.AGENT
+        check = servers.check_nginx_agent if kind == "nginx" else servers.check_apache
+        check(needs, Call({each.name: each for each in agent.parameters}, launch.environment), is_passive=is_passive)
+        return
     user = needs.user(given.get("pgdba") or given.get("user", ""), "if-different")
     for program in filter(None, map(given.get, sources.PROGRAM_PARAMETERS)):
         needs.program(program, "if-different")

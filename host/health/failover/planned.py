@@ -9,7 +9,6 @@ from contextlib import suppress
 from cib.errors import CibError
 from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError, names_server
-from host.health.database_replication import replica_statuses
 from host.health.failover.node_facts import Scope
 from host.health.failover.readiness import Observed, assess_failover
 from host.health.node_inspection import inspect_for_failover, inspectable_nodes
@@ -17,19 +16,20 @@ from host.health.service_files.collection import examine_nodes
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
-from manage.actions.nodes import set_standby
-from manage.actions.procedure import ProcedureError
 from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import Backend, BackendError, LiveBackend
 from manage.effects.handover import HandoverRisks, handover_risks, planned_starts, unguarded_promotions
 from manage.effects.prediction import PredictedEffects
-from manage.replication.state_collection import query_instances
-from manage.status.background_health_results import read_report
 from manage.status.conditions import cluster_of
 from manage.status.failover_readiness import ServiceFailover, start_risks
 from manage.status.reader import read_status
 from manage.status.replication_status import ReplicaStatus
 from manage.status.service_status import read_status_with_services
+lazy from host.health.database_replication import replica_statuses
+lazy from manage.actions.nodes import set_standby
+lazy from manage.actions.procedure import ProcedureError
+lazy from manage.replication.state_collection import query_instances
+lazy from manage.status.background_health_results import read_report
 
 _JOIN_IDLE_MS = 20_000
 """How long to wait for the probes on a new node."""

@@ -21,7 +21,6 @@ from host.health.failover.node_facts import NodeFacts
 from host.health.failover.placement import PlacementRules
 from host.health.service_files.setups import Setups
 from manage.actions import rolling_restart_record
-from manage.actions.fence_device_checks import FencingTest
 from manage.common.suggested_fix import advise
 from manage.drill.failover_forecast import Fate, Forecaster
 from manage.drill.forecast_inputs import Evidence
@@ -34,6 +33,7 @@ from pengine.explain.availability_types import Service
 from pengine.gc_pause import paused_gc
 from pengine.scheduler import apply_constraints
 from pengine.working_set.cluster_model import Node, Resource
+lazy from manage.actions.fence_device_checks import FencingTest
 
 SIMULATED_MAX = 1000
 """The largest product of resources and nodes for which node failures are simulated in every health check."""

@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from string import Template
 
-from host.health.failover import servers
 from host.health.failover.requirements import PROGRAM_S, Requirements
 from ipc.system.programs import ProgramError, run_program, systemctl
 from lrmd.systemd.resource_units import LOCAL_UNITS, is_needed_by_machine
-from ocf import apache
 from ocf.agent import Call
 from ocf.lib.run_program import SYSTEM_PATH
+lazy from host.health.failover import servers
+lazy from ocf import apache
 
 Unit = dict[str, list[str]]
 """The non-empty values of each property that `systemctl show` prints."""

@@ -14,7 +14,7 @@ from host.health.service_files.listing import FileList
 from ipc.files.optional_files import text_or_empty
 from lrmd.classes.systemd import unit_name
 from lrmd.systemd.unit_states import NO_OP_PROGRAMS
-from manage.wizards.service_checks import UnitQuery, UnitReport
+from manage.wizards.unit_reports import UnitQuery, UnitReport
 from ocf.lib.http_client import PageError, check_port, read_address
 
 _ANSWER_S = 2.0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -23,6 +24,7 @@ _DPKG_FIELDS = (
     r"${db:Status-Status}\t${Package}\t${Version}\t${source:Package}\t${Provides}\t${Pre-Depends},${Depends}\n"
 )
 _RPM_FIELDS = r"installed\t%{NAME}\t%{EVR}\t%{SOURCERPM}\t[%{PROVIDENAME},]\t[%{REQUIRENAME},]\n"
+_ALTERNATIVE = re.compile(r"(?:^|\|)\s*([^\s:|]+)")
 _NOT_FOR_SERVERS = ("-doc", "-dev", "-devel", "-dbg", "-dbgsym", "-examples")
 
 
@@ -121,18 +123,19 @@ def installed(names: Collection[str] = ()) -> dict[str, Package]:
 
 def _relations(text: str) -> list[list[str]]:
     """Parse a list such as `libc6 (>= 2.34), python3:any | pypy3` into the names of each item's alternatives."""
-    items = ([one.split()[0].partition(":")[0] for one in each.split("|") if one.strip()] for each in text.split(","))
-    return [each for each in items if each]
+    return list(filter(None, map(_ALTERNATIVE.findall, text.split(","))))
 
 
 def files_of(names: Collection[str]) -> Mapping[str, list[PackageFile]]:
     """Return the files, links and directories of each installed package among `names`."""
     found: dict[str, list[PackageFile]] = {}
+    if not names:
+        return found
     if _uses_dpkg():
-        for listing in _DPKG_INFO.glob("*.list"):
-            if (name := listing.stem.partition(":")[0]) in names:
-                found.setdefault(name, []).extend(_dpkg_files(listing))
-    elif names:
+        for listing in glob.iglob("*.list", root_dir=_DPKG_INFO):
+            if (name := listing.removesuffix(".list").partition(":")[0]) in names:
+                found.setdefault(name, []).extend(_dpkg_files(_DPKG_INFO / listing))
+    else:
         fields = r"[%{=NAME}\t%{=INSTALLTIME}\t%{FILEDIGESTS}\t%{FILENAMES}\n]"
         for row in (line.split("\t", 3) for line in _query("rpm", "-q", "--queryformat", fields, "--", *names)):
             if len(row) == 4:

@@ -19,8 +19,8 @@ from cib.configuration import ConfiguredResource, has_bundles, resources
 from cib.document import Document
 from cib.values.scalars import INFINITY, leading_integer, score_or
 from crmd.incidents.records import Outage
+from pengine.constants import ADDRESSES
 from pengine.explain.availability_types import Service
-from pengine.explain.service_availability import ADDRESSES
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack

@@ -12,7 +12,7 @@ pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
     pytest.mark.long(
-        seconds=240, watches=("host/health/node_inspection.py", "manage/status/health_finding", "lrmd/systemd/")
+        seconds=240, watches=("host/health/local_inspection.py", "manage/status/health_finding", "lrmd/systemd/")
     ),
 ]
 

@@ -206,7 +206,7 @@ def transitions(lab: Lab) -> str:
     return "".join(node.run(["crm", "history", "transitions"]).stdout for node in lab.nodes.values())
 
 
-@pytest.mark.long(seconds=20, watches=("host/health/node_inspection.py", "heartbeat/views/membership_change.py"))
+@pytest.mark.long(seconds=20, watches=("host/health/local_inspection.py", "heartbeat/views/membership_change.py"))
 def test_health_reports_faults_that_monitors_cannot_detect(doors: Doors) -> None:
     lab = doors.lab
 

@@ -33,7 +33,7 @@ from manage.wizards.definition import all_parameters, load, names
 from manage.wizards.descriptions import page_text, preparations
 from manage.wizards.parameter_types import KINDS, is_valid
 from manage.wizards.preflight import apply_findings
-from manage.wizards.service_checks import UnitReport
+from manage.wizards.unit_reports import UnitReport
 from stonith.topology import levels_for
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run

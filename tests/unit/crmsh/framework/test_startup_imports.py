@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.generated import cluster
 from tests.unit.crmsh.samples import TWO_NODES
 
 pytestmark = pytest.mark.slow
@@ -31,6 +32,29 @@ def test_crm_mon_reads_a_file_without_the_cluster_protocol_or_the_scheduler(tmp_
     file.write_text(TWO_NODES)
     modules = imported_by(f"from crmsh.tools.crm_mon import main; assert main(['-1', '-x', {str(file)!r}]) == 0")
     assert not modules & {"crmd.messages", "heartbeat", "pengine.scheduler", "asyncio", "socket", "dataclasses"}
+
+
+def test_the_check_before_a_move_does_not_import_the_answering_side() -> None:
+    modules = imported_by("import host.health.failover.planned")
+    assert not modules & {"pyroute2", "psutil", "asyncio", "ssl", "host.health.failover.local_checks"}
+
+
+def test_a_node_checks_a_moved_service_without_the_other_health_checks(tmp_path: Path) -> None:
+    file = tmp_path / "cib.xml"
+    file.write_text(cluster(2, 2))
+    modules = imported_by(
+        "import io; from crmsh.tools import surroundings as s; from manage.cib_backend import FileBackend;"
+        f"s.LiveBackend = lambda: FileBackend({str(file)!r}); s.own_name = lambda _: 'node1';"
+        "sys.stdin = io.TextIOWrapper(io.BytesIO(b'{}')); s.main()"
+    )
+    assert "host.health.failover.local_checks" in modules
+    assert not modules & {"host.health.local_inspection", "pengine.scheduler", "pyroute2.ndb", "asyncio", "ocf.apache"}
+
+
+@pytest.mark.parametrize("program", ["service_files", "machine_inspection", "unit_inspection"])
+def test_inspections_of_files_and_units_import_neither_the_cluster_protocol_nor_the_cib(program: str) -> None:
+    modules = imported_by(f"import crmsh.tools.{program} as p; [getattr(p, each) for each in dir(p)]")
+    assert not modules & {"crmd.messages", "cib.document", "pyroute2", "asyncio"}
 
 
 def test_the_tool_server_does_not_preload_large_libraries_that_tools_rarely_use() -> None:
