@@ -119,9 +119,9 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
 
 def start_tool_server(node: Node) -> int:
     """Make a node start its tool server, and return the server's pid once it has workers. Raises LabError."""
-    node.run([str(COMMANDS / "crm_node"), "--name"])
     end = time.monotonic() + TOOL_SERVER_START_S
     while time.monotonic() < end:
+        node.run([str(COMMANDS / "crm_node"), "--name"])  # Only a burst of calls starts the server.
         for pid, command in node.processes():
             if "crmsh.warm" in command and _children(pid):
                 return pid

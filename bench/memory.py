@@ -45,7 +45,7 @@ def measure_node(node: Node, title: str, seconds: int) -> tuple[MemoryUse, float
 
 
 def without_tool_server(node: Node) -> MemoryUse:
-    """Return the memory of a node's daemons after ending the tool server, which would exit by itself in minutes."""
+    """Return the memory of a node's daemons after ending the tool server, which would exit by itself when unused."""
     for pid, command in node.processes():
         if "crmsh.warm" in command:
             with suppress(ProcessLookupError):

@@ -6,6 +6,7 @@ import asyncio
 import os
 import socket
 import sysconfig
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -15,8 +16,11 @@ from ipc import entry_points
 from ipc.log.record import Note
 from ipc.module_command import child_command
 
+BURST_CALLS = 8
+BURST_S = 30.0
+"""The server starts after `BURST_CALLS` tool calls within this time. Fewer calls would not repay its start."""
 BEGIN_S = 2.0
-"""The delay from the first tool call to the server's start, which leaves the CPU to that tool and its caller."""
+"""The delay from a burst of calls to the server's start, which leaves the CPU to those tools and their caller."""
 PAUSE_S = 10.0
 """The delay before restarting the tool server. Meanwhile the tools run on their own."""
 
@@ -34,9 +38,10 @@ def launchers_installed() -> bool:
 
 
 class ToolsProcess(HelperProcess):
-    """Starts the optional tool server whenever a tool is used and the server is not running.
+    """Starts the optional tool server when tools are called in quick succession.
 
-    The server is the node's largest process, and many nodes rarely run a tool. It exits with code 0 when it is unused.
+    The server is the node's largest process, so a monitoring system's occasional poll must not start it. It exits
+    with code 0 when it is unused.
     """
 
     def __init__(self, path: Path, note: Callable[[Note], None], command: Sequence[str] = ()) -> None:
@@ -50,8 +55,8 @@ class ToolsProcess(HelperProcess):
         """Supervise the server until cancelled."""
         while self._command:
             try:
-                with _declining_calls(self._path) as called:
-                    await called.wait()
+                with _declining_calls(self._path) as burst:
+                    await burst.wait()
                     await asyncio.sleep(BEGIN_S)
                     code = await self.run(self._command)
                 if code != 0:
@@ -69,14 +74,18 @@ class ToolsProcess(HelperProcess):
 
 @contextmanager
 def _declining_calls(path: Path) -> Iterator[asyncio.Event]:
-    """Listen on `path` until the server replaces the socket, and provide an event that the first caller sets.
+    """Listen on `path` until the server replaces the socket, and provide an event that a burst of calls sets.
 
     Each connection is closed at once, which makes the launcher run its tool itself.
     """
-    loop, called = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    burst = asyncio.Event()
+    called_at: deque[float] = deque(maxlen=BURST_CALLS)
 
     def decline() -> None:
-        called.set()
+        called_at.append(loop.time())
+        if len(called_at) == BURST_CALLS and called_at[-1] - called_at[0] <= BURST_S:
+            burst.set()
         with suppress(OSError):
             listener.accept()[0].close()
 
@@ -88,6 +97,6 @@ def _declining_calls(path: Path) -> Iterator[asyncio.Event]:
         listener.listen()
         loop.add_reader(listener, decline)
         try:
-            yield called
+            yield burst
         finally:
             loop.remove_reader(listener)

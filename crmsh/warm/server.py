@@ -28,8 +28,8 @@ MODULES = (
 """Modules that the tools import lazily, preloaded here."""
 READY = 2
 """The number of idle workers. Each uses over 1 MiB, and is replaced as soon as it accepts a call."""
-UNUSED_S = 300.0
-"""After this time without a call, the server exits to free its memory. The next call starts it again."""
+UNUSED_S = 30.0
+"""After this time without a call, the server exits to free its memory. A poll once a minute must not keep it alive."""
 CALLERS_MAX = 128
 """The listen backlog."""
 GC_THRESHOLD = 50_000

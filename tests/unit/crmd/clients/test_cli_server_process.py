@@ -2,6 +2,8 @@
 
 import asyncio
 import socket
+from functools import partial
+from itertools import accumulate
 from pathlib import Path
 
 import pytest
@@ -44,26 +46,43 @@ def test_server_does_not_start_without_a_launcher(monkeypatch: pytest.MonkeyPatc
     asyncio.run(asyncio.wait_for(cli_server_process.ToolsProcess(Path("unused"), lambda _note: None).keep(), 5))
 
 
-def test_server_starts_only_after_a_call_which_is_declined(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("pauses_s", "starts"),
+    [
+        pytest.param([0] * 7, False, id="one poll with several tools"),
+        pytest.param([60] * 20, False, id="one poll a minute"),
+        pytest.param([60, 0, 0] * 10, False, id="three tools a minute"),
+        pytest.param([60, 60, *[1] * 7], True, id="a burst after polls"),
+        pytest.param([0] * 9, True, id="a call while the server is loading"),
+    ],
+)
+def test_server_starts_only_after_a_burst_of_calls_which_are_declined(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pauses_s: list[int], starts: bool
+) -> None:
     monkeypatch.setattr(cli_server_process, "BEGIN_S", 0.0)
-    path, started = tmp_path / "s", asyncio.Event()
+    path = tmp_path / "s"
+    started = asyncio.Event()
 
     async def run(_self, _command):
         started.set()
         await asyncio.Future()
 
-    async def live() -> None:
-        task = asyncio.create_task(cli_server_process.ToolsProcess(path, print, ["server"]).keep())
+    async def run_ready_tasks() -> None:
         for _ in range(10):
             await asyncio.sleep(0)
-        assert not started.is_set()
+
+    async def live() -> None:
+        task = asyncio.create_task(cli_server_process.ToolsProcess(path, print, ["server"]).keep())
+        await run_ready_tasks()
         assert path.stat().st_mode & 0o777 == 0o700
-        for _ in range(2):  # the second caller arrives while the server is loading
+        for now in accumulate(pauses_s):
+            monkeypatch.setattr(asyncio.get_running_loop(), "time", partial(float, now))
             reader, writer = await asyncio.open_unix_connection(path)
             assert await reader.read() == b""
             writer.close()
-            await started.wait()
+            await run_ready_tasks()
         task.cancel()
 
     monkeypatch.setattr(cli_server_process.ToolsProcess, "run", run)
-    asyncio.run(asyncio.wait_for(live(), 120))
+    asyncio.run(live())
+    assert started.is_set() == starts
