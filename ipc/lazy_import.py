@@ -1,7 +1,7 @@
 """Import a module only when one of its functions is called. Imports dominate the run time of short commands.
 
-Prefer a `lazy import` statement. This proxy is for modules that a server preloads, and for tables of functions: it
-also defers the import when a function is only named.
+Prefer a `lazy import` statement. This proxy is for tables of functions, because it also defers the import when a
+function is only named, and for modules that a server should not preload.
 
 Put the real import under `if TYPE_CHECKING:` for type checkers and editors:
 
@@ -15,11 +15,15 @@ Attributes of the proxy can only be called; constants are not accessible through
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from importlib import import_module
+from types import LazyImportType, ModuleType
 lazy from importlib.util import find_spec, module_from_spec
 
+_ROOT = os.path.dirname(os.path.dirname(__file__))
 _put_off: set[str] = set()
 _rare: set[str] = set()
 
@@ -57,9 +61,23 @@ def skip_package_init(package: str) -> None:
 
 
 def import_deferred_modules(*, including_rare: bool = False) -> None:
-    """Import the deferred modules now, so that a long-running server does not delay later requests.
+    """Import the deferred modules now, for a server that must not delay later requests or that drops its privileges.
 
-    `including_rare` adds the modules that were deferred with `preload=False`.
+    This covers `on_demand` and the `lazy import` statements outside the standard library. `including_rare` adds the
+    modules that were deferred with `preload=False`.
     """
-    while pending := _put_off or (including_rare and _rare):
-        import_module(pending.pop())
+    count = 0
+    while count != len(sys.modules):  # An import can defer further imports.
+        count = len(sys.modules)
+        while pending := _put_off or (including_rare and _rare):
+            import_module(pending.pop())
+        for module in list(sys.modules.values()):
+            if (getattr(module, "__file__", None) or "").startswith(_ROOT):
+                _resolve_lazy_imports(module)
+
+
+def _resolve_lazy_imports(module: ModuleType) -> None:
+    for name, value in list(vars(module).items()):
+        if type(value) is LazyImportType:
+            with suppress(ImportError):  # An installed library may name an optional dependency.
+                getattr(module, name)

@@ -6,30 +6,30 @@ import sys
 
 from msgspec.structs import replace
 
-from cib.access.acls import EXEMPT, Subject
 from cib.catalogue.object_kinds import section_of
 from cib.document import Document
-from cib.editing.transaction import read_transaction
 from cib.requests import OperationName, Request
-from cib.tree.digest import on_disk_digest
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import MalformedXml, add_element, children, descendants, new_element, parse_xml, tag_of, to_text
-from cib.typed_views.empty_cib import empty_document
 from cib.values.section_names import CONFIGURATION_SECTIONS, SECTIONS
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, standard_input
-from crmsh.tools import legacy_node_state
 from ipc import exit_codes
-from ipc.access.user_groups import groups_of
 from ipc.tool_error import BackendError, Failure
-from manage.acl_view import FORMS, show_access
-from manage.change.raw_requests import apply_requests
 from manage.cib_backend import Backend, query_node
-from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.error_conversion import cib_errors_as
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+lazy from cib.access.acls import EXEMPT, Subject
+lazy from cib.editing.transaction import read_transaction
+lazy from cib.tree.digest import on_disk_digest
+lazy from cib.typed_views.empty_cib import empty_document
+lazy from crmsh.tools import legacy_node_state
+lazy from ipc.access.user_groups import groups_of
+lazy from manage.acl_view import FORMS, show_access
+lazy from manage.change.raw_requests import apply_requests
+lazy from manage.common.compression import read_file
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(

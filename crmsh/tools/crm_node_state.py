@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection
+from typing import TYPE_CHECKING
 lazy from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
@@ -16,7 +17,9 @@ from crmsh.tools.xpath_queries import elements_at, literal
 from ipc import exit_codes
 from ocf.lib.cluster_state import ClusterState, NodeState
 from ocf.postgres.records import record_name
-lazy from ocf.lib.carriers import Carriers
+
+if TYPE_CHECKING:
+    from ocf.lib.carriers import Carriers
 
 _FENCING_OPTIONS = ("fencing-enabled", "stonith-enabled")
 _CARRIER_S = 4.0

@@ -3,45 +3,64 @@
 from __future__ import annotations
 
 import sys
+from typing import TYPE_CHECKING
 
-from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import parent_of, tag_of, to_text
 from crmsh.invocation.cib_selection import file_backend, open_backend
-from crmsh.invocation.terminal_messages import write_message
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
-from crmsh.tools import crm_mon
-from crmsh.tools.crm_resource_cleanup import check_known, cleanup
-from crmsh.tools.crm_resource_digests import digests
-from crmsh.tools.crm_resource_fail import fail
-from crmsh.tools.crm_resource_move import ban_resource, clear_resource, move
-from crmsh.tools.crm_resource_operations import history
-from crmsh.tools.crm_resource_parameters import delete_value, get_value, print_value, set_value
-from crmsh.tools.resource_agent_actions import run_agent_action
 from ipc import exit_codes
-from ipc.system.node_name import local_node_name
+from ipc.lazy_import import on_demand
 from ipc.tool_error import Failure
 from manage.actions.action_error import ActionError
-from manage.actions.constraint_listing import add_listing, listing
-from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
-from manage.actions.resource_restart import Recovered, RestartProgress, require_active_nodes, restart, restart_on
-from manage.agents.manual_operations import operation_of
-from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
 from manage.cib_backend import Backend, BackendError
 from manage.common.durations import seconds
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.xml_result import XmlTag
-from manage.configuration.option_listing import DEVICE_OPTION_LIST, PRIMITIVE_OPTION_LIST, options_text, options_xml
 from manage.configuration.sections import CONTAINERS
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.agent_names import full_name
-from manage.status.display_options import ShowOptions
 from manage.status.reader import read_status
 from manage.status.resource_location import find_views, location_lines, places_of
-from manage.status.resource_text import resource_item
-from manage.status.text_layout import item_lines
 from manage.status.why_not_running import Hindrance, Hindrances
-from manage.status.xml_output import add_resource
+lazy from cib.catalogue.resource_meta import RESOURCE_META
+lazy from crmsh.invocation.terminal_messages import write_message
+lazy from crmsh.tools import crm_mon
+lazy from ipc.system.node_name import local_node_name
+lazy from manage.actions.constraint_listing import add_listing, listing
+lazy from manage.actions.edit_configuration import edit, read_copy
+lazy from manage.actions.resource_restart import Recovered, RestartProgress, require_active_nodes, restart, restart_on
+lazy from manage.agents.manual_operations import operation_of
+lazy from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
+lazy from manage.configuration.option_listing import (
+    DEVICE_OPTION_LIST,
+    PRIMITIVE_OPTION_LIST,
+    options_text,
+    options_xml,
+)
+lazy from manage.language.agent_names import full_name
+lazy from manage.status.display_options import ShowOptions
+lazy from manage.status.resource_text import resource_item
+lazy from manage.status.text_layout import item_lines
+lazy from manage.status.xml_output import add_resource
+
+if TYPE_CHECKING:
+    from crmsh.tools import (
+        crm_resource_cleanup,
+        crm_resource_digests,
+        crm_resource_fail,
+        crm_resource_move,
+        crm_resource_operations,
+        crm_resource_parameters,
+        resource_agent_actions,
+    )
+else:
+    crm_resource_cleanup = on_demand("crmsh.tools.crm_resource_cleanup")
+    crm_resource_digests = on_demand("crmsh.tools.crm_resource_digests")
+    crm_resource_fail = on_demand("crmsh.tools.crm_resource_fail")
+    crm_resource_move = on_demand("crmsh.tools.crm_resource_move")
+    crm_resource_operations = on_demand("crmsh.tools.crm_resource_operations")
+    crm_resource_parameters = on_demand("crmsh.tools.crm_resource_parameters")
+    resource_agent_actions = on_demand("crmsh.tools.resource_agent_actions")
 
 _Q, _C, _L, _H, _O = (
     "Queries",
@@ -178,16 +197,37 @@ def _answer(call: ToolCall) -> int:
             raise UsageError("--class, --agent, and --provider cannot be used with -r/--resource")
         raise UsageError("--class, --agent, and --provider can only be used with --validate and --force-*")
     handlers = (
-        ("digests", digests), *((option, run_agent_action) for option in _BY_HAND),
-        ("list-raw", _list_raw), ("list-cts", _list_raw), ("query-xml", _query_xml), ("query-xml-raw", _query_xml),
-        ("locate", _locate), ("why", _why), ("constraints", _constraints), ("stack", _constraints),
-        ("get-parameter", _get_value), ("set-parameter", set_value), ("delete-parameter", delete_value),
-        ("move", move), ("ban", ban_resource), ("clear", clear_resource), ("delete", _delete),
-        ("cleanup", cleanup), ("refresh", cleanup), ("fail", fail), ("restart", _restart), ("wait", _wait),
-        ("list-operations", history), ("list-all-operations", history), ("list-standards", _agents),
-        ("list-ocf-providers", _agents), ("list-agents", _agents), ("list-ocf-alternatives", _agents),
-        ("show-metadata", _metadata), ("list-options", _list_options),
-    )  # fmt: skip
+        ("digests", crm_resource_digests.digests),
+        *((option, resource_agent_actions.run_agent_action) for option in _BY_HAND),
+        ("list-raw", _list_raw),
+        ("list-cts", _list_raw),
+        ("query-xml", _query_xml),
+        ("query-xml-raw", _query_xml),
+        ("locate", _locate),
+        ("why", _why),
+        ("constraints", _constraints),
+        ("stack", _constraints),
+        ("get-parameter", _get_value),
+        ("set-parameter", crm_resource_parameters.set_value),
+        ("delete-parameter", crm_resource_parameters.delete_value),
+        ("move", crm_resource_move.move),
+        ("ban", crm_resource_move.ban_resource),
+        ("clear", crm_resource_move.clear_resource),
+        ("delete", _delete),
+        ("cleanup", crm_resource_cleanup.cleanup),
+        ("refresh", crm_resource_cleanup.cleanup),
+        ("fail", crm_resource_fail.fail),
+        ("restart", _restart),
+        ("wait", _wait),
+        ("list-operations", crm_resource_operations.history),
+        ("list-all-operations", crm_resource_operations.history),
+        ("list-standards", _agents),
+        ("list-ocf-providers", _agents),
+        ("list-agents", _agents),
+        ("list-ocf-alternatives", _agents),
+        ("show-metadata", _metadata),
+        ("list-options", _list_options),
+    )
     backend = file_backend(given.get("xml-file")) if given.has("xml-file") else open_backend()
     try:
         for key, handler in handlers:
@@ -263,7 +303,7 @@ def _query_xml(call: ToolCall, backend: Backend) -> int:
 
 def _locate(call: ToolCall, backend: Backend) -> int:
     data, name = backend.parsed(), call.given.get("resource")
-    check_known(WorkingCopy(data.root), name)
+    crm_resource_cleanup.check_known(WorkingCopy(data.root), name)
     only = call.given.get("node")
     places = [place for place in places_of(data, name) if only in ("", place[0])]
     if call.as_xml:
@@ -287,7 +327,7 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
     given = call.given
     is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
     if not given.get("node") or not is_of_agent:
-        return get_value(call, backend)
+        return crm_resource_parameters.get_value(call, backend)
     data, name = backend.parsed(), given.get("get-parameter")
     element = find_resource_for_tool(WorkingCopy(data.root), given.get("resource"))
     if element.tag != "primitive":
@@ -298,7 +338,7 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
     if value is None:
         text = f"Attribute '{name}' not found for '{element.get('id')}' on {given.get('node')}"
         raise ActionError(exit_codes.NO_SUCH, text)
-    print_value(call, name, value)
+    crm_resource_parameters.print_value(call, name, value)
     return exit_codes.OK
 
 

@@ -6,16 +6,16 @@ import os
 
 from cib.tree.xml import Element, descendants
 from cib.values.scalars import interval_ms_or
-from crmd.messages import Done
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
 from manage.actions.action_error import ActionError
-from manage.actions.cleanup_targets import clean_up, known_node, resources_in_status
-from manage.actions.edit_configuration import read_copy
 from manage.actions.resource_parameters import find_resource_for_tool
 from manage.cib_backend import Backend
 from manage.configuration.working_copy import WorkingCopy
+lazy from crmd.messages import Done
+lazy from manage.actions.cleanup_targets import clean_up, known_node, resources_in_status
+lazy from manage.actions.edit_configuration import read_copy
 
 
 def cleanup(call: ToolCall, backend: Backend) -> int:

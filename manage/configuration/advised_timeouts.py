@@ -19,13 +19,13 @@ from manage.agents.metadata import metadata_text
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.configuration.working_copy import WorkingCopy
 from pengine.constants import PRIMITIVE
-from pengine.document.cluster_state import OperationDefinition
 from pengine.local_timezone import process_zone
-from pengine.status.cluster import read_cluster
-from pengine.unpack import unpack_once
-from pengine.working_set.cluster_model import Cluster, Resource
-from pengine.working_set.default_operations import advice_for, default_monitors
-from pengine.working_set.operation_settings import find_action_operation, operation_meta
+lazy from pengine.document.cluster_state import OperationDefinition
+lazy from pengine.status.cluster import read_cluster
+lazy from pengine.unpack import unpack_once
+lazy from pengine.working_set.cluster_model import Cluster, Resource
+lazy from pengine.working_set.default_operations import advice_for, default_monitors
+lazy from pengine.working_set.operation_settings import find_action_operation, operation_meta
 
 
 class OperationTimeout(Struct, frozen=True):

@@ -15,7 +15,7 @@ from cib.tree.nvpairs import values_of
 from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
 from cib.values.scalars import ValueFormatError, interval_ms_or, is_true, parse_interval_ms
 from cib.values.validation_reports import Report
-from crmd.client import ClientError
+from crmd.client_errors import ClientError
 from crmd.recorded.fencer_adapter import SELF_FENCING
 from ipc.agent_classes import WITH_PARAMETERS
 from lrmd.systemd.resource_units import UNIT_CLASSES, units_of

@@ -10,8 +10,8 @@ from cib.errors import ParseError
 from cib.tree.xml import Element
 from cib.upgrade.upgrade_steps import NEWEST, upgrade
 from cib.values.validation_reports import Report
-from pengine.scheduler import schedule
-from pengine.unpack import unpack
+lazy from pengine.scheduler import schedule
+lazy from pengine.unpack import unpack
 
 FAILING_WARNINGS = frozenset(
     {

@@ -16,7 +16,7 @@ from manage.configuration.bundle_image_check import check_images
 from manage.configuration.values_check import check_values
 from manage.configuration.virtual_ip_check import check_addresses
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes
+lazy from manage.status.queries import active_nodes
 
 if TYPE_CHECKING:
     from manage.configuration import node_addresses, sbd_device_check

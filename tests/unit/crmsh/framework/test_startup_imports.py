@@ -34,6 +34,29 @@ def test_crm_mon_reads_a_file_without_the_cluster_protocol_or_the_scheduler(tmp_
     assert not modules & {"crmd.messages", "heartbeat", "pengine.scheduler", "asyncio", "socket", "dataclasses"}
 
 
+@pytest.mark.parametrize(
+    ("line", "needless"),
+    [
+        ("crm_resource --locate -r r1", {"pengine.scheduler", "manage.agents.metadata", "crmd.messages"}),
+        ("crm_verify --live-check", {"pengine.scheduler", "manage.status.reader"}),
+        ("cibadmin --query", {"manage.acl_view", "cib.editing.transaction"}),
+    ],
+)
+def test_tools_import_only_the_code_of_the_chosen_command(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, line: str, needless: set[str]
+) -> None:
+    file = tmp_path / "cib.xml"
+    file.write_text(cluster(2, 2))
+    monkeypatch.setenv("CIB_file", str(file))
+    tool, *arguments = line.split()
+    assert not imported_by(f"from crmsh.tools.{tool} import main; assert main({arguments!r}) == 0") & needless
+
+
+def test_the_console_resolves_lazy_imports_before_it_drops_its_privileges() -> None:
+    modules = imported_by("import host.health.failover.planned, console.preloading as p; p.preload()")
+    assert modules >= {"host.health.database_replication", "heartbeat.config.ha_cf"}
+
+
 def test_the_check_before_a_move_does_not_import_the_answering_side() -> None:
     modules = imported_by("import host.health.failover.planned")
     assert not modules & {"pyroute2", "psutil", "asyncio", "ssl", "host.health.failover.local_checks"}
@@ -59,5 +82,5 @@ def test_inspections_of_files_and_units_import_neither_the_cluster_protocol_nor_
 
 def test_the_tool_server_does_not_preload_large_libraries_that_tools_rarely_use() -> None:
     modules = imported_by("from crmsh.warm import server as s; s.load(s.WARM_TOOLS); s.import_deferred_modules()")
-    assert "manage.controller_connection" in modules
+    assert modules >= {"manage.controller_connection", "crmsh.tools.crm_resource_move", "manage.acl_view"}
     assert not modules & {"pyroute2", "lark", "cryptography", "asyncio", "ssl"}
