@@ -6,8 +6,9 @@ location preference.
 
 import random
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from hashlib import md5
+from itertools import batched
 from typing import Literal
 
 _SEED = 20
@@ -60,6 +61,21 @@ def chain(primitives: int, situation: Situation = "idle", score: str = "INFINITY
     made = _Cluster(3, runs=True, fencing=False)
     made.add_chain(range(primitives), score)
     states = "".join(made.state(number, name, situation) for number, name in enumerate(made.nodes, 1))
+    return made.document(states, defaults=_STICKY)
+
+
+def shaped(shape: str, primitives: int) -> str:
+    """Return an idle cluster with a fence device, in which all but nine primitives have one of `SHAPES`.
+
+    Those nine are the same in all shapes, so that commands can name them: the standalone primitives r0 to r3, the group
+    g4 of r4 and r5, the clones cl6 and cl7, and the promotable clone cl8.
+    """
+    made = _Cluster(32 if shape == "many-nodes" else 4, runs=True, fencing=True)
+    made.add_alone(range(4))
+    made.add_groups(range(4, 6), 2)
+    made.add_clones(range(6, 9))
+    SHAPES[shape](made, range(9, primitives))
+    states = "".join(made.state(number, name, "idle") for number, name in enumerate(made.nodes, 1))
     return made.document(states, defaults=_STICKY)
 
 
@@ -133,10 +149,22 @@ class _Cluster:
             for number in numbers[1:]
         )
 
+    def add_sets(self, numbers: range, size: int) -> None:
+        """Add primitives that are ordered and colocated by constraints on sets of `size` members."""
+        for members in batched(numbers, size, strict=False):
+            self._resources += map(_primitive, members)
+            self._places.update(dict.fromkeys((f"r{number}" for number in members), self._place()))
+            references = "".join(f'<resource_ref id="r{number}"/>' for number in members)
+            for tag, score in (("rsc_order", ""), ("rsc_colocation", ' score="INFINITY"')):
+                name = f"{tag}{members[0]}"
+                self._constraints.append(
+                    f'<{tag} id="{name}"{score}><resource_set id="{name}-set">{references}</resource_set></{tag}>'
+                )
+
     def add_groups(self, numbers: range, size: int) -> None:
-        """Add groups with `size` members each."""
-        for first in numbers[::size]:
-            members = range(first, first + size)
+        """Add groups with `size` members each. The last group may be smaller."""
+        for members in batched(numbers, size, strict=False):
+            first = members[0]
             self._resources.append(f'<group id="g{first}">{"".join(map(_primitive, members))}</group>')
             self._places.update(dict.fromkeys((f"r{number}" for number in members), self._place()))
 
@@ -199,6 +227,18 @@ class _Cluster:
             else:
                 operations = [("start", 0, 0), ("monitor", 10_000, 0)]
             yield _history(resource, "Stateful" if promotable else "Dummy", name, 3 * call, operations, digests=True)
+
+
+SHAPES: dict[str, Callable[[_Cluster, range], None]] = {
+    "primitives": _Cluster.add_alone,
+    "groups": lambda made, numbers: made.add_groups(numbers, 3),
+    "clones": _Cluster.add_clones,
+    "sets": lambda made, numbers: made.add_sets(numbers, 5),
+    "many-nodes": _Cluster.add_alone,
+    "one-group": lambda made, numbers: made.add_groups(numbers, len(numbers)),
+    "one-set": lambda made, numbers: made.add_sets(numbers, len(numbers)),
+}
+"""How each shape of `shaped` adds its primitives."""
 
 
 def _node_state(number: int, name: str, histories: str, attributes: str = "", *, lost: bool = False) -> str:
