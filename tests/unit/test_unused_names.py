@@ -14,7 +14,7 @@ FOR_LIBRARIES = {
     "_", "_print_message", "bottom_toolbar", "complete_event", "fullname", "get_code", "lex", "lex_document",
     "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit", "__getattr__", "DOCUMENTATION",
     "delaybeforesend", "create_content", "ttimeoutlen", "dw", "xspace", "retry_timeout", "daemon_threads",
-    "default_port",
+    "default_port", "msg_map",
 }  # fmt: skip
 """Names that third-party libraries call or read."""
 FOR_OTHERS = {"INVALID", "padding", "joined_at", "vip_ms", "write_kept"}
