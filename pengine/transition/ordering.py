@@ -196,7 +196,10 @@ class OrderingEngine(Updater):
         return changed
 
     def _evaluate(self, then: Action, first: Action, edge: Edge) -> int:
-        first_node, then_node = _node_of(first), _node_of(then)
+        # Finding a group's node visits every member. Only the next check and the flags of a clone depend on the nodes.
+        needs_nodes = edge.marks & IF_ON_SAME_NODE or _is_of_clone(first) or _is_of_clone(then)
+        first_node = _node_of(first) if needs_nodes else None
+        then_node = _node_of(then) if needs_nodes else None
         if (
             edge.marks & IF_ON_SAME_NODE
             and first_node is not None
@@ -265,6 +268,10 @@ def _is_part(first: Action, then: Action) -> bool:
         and then.resource is not None
         and is_ancestor(then.resource, first.resource)
     )
+
+
+def _is_of_clone(action: Action) -> bool:
+    return action.resource is not None and action.resource.kind == CLONE
 
 
 def _node_of(action: Action) -> Node | None:

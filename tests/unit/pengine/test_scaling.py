@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from bench.generated import SITUATIONS, Situation, chain, mixed
+from bench.generated import SITUATIONS, Situation, chain, mixed, shaped
 from cib.document import Document
 from pengine import scheduler
 from pengine.simulation.graph_execution import simulate
@@ -34,6 +34,14 @@ def test_twice_the_resources_on_twice_the_nodes_take_four_times_the_work(situati
 @pytest.mark.parametrize("clones", ["", "promotable"])
 def test_a_clone_takes_twice_the_work_on_twice_the_nodes(clones: str) -> None:
     assert _exponent(lambda nodes: _cloned(nodes, clones), 12, 2) <= _EXPONENT_MAX
+
+
+def test_explaining_a_long_group_takes_constant_work_per_member() -> None:
+    def calls(primitives: int) -> int:
+        state = unpack(Document.from_bytes(shaped("one-group", primitives).encode()))
+        return calls_of(lambda: scheduler.schedule(state, _NOW, complete=True))
+
+    assert math.log2(calls(600) / calls(300)) <= _EXPONENT_MAX
 
 
 def test_ordered_sets_take_constant_work_per_pair_after_node_loss() -> None:
