@@ -8,8 +8,8 @@ from pathlib import Path
 
 from ipc.files.node_directories import NodeDirectories
 from ipc.log.rotation import OUTPUT_VARIABLE
+from ipc.text.control_characters import printable
 from ipc.text.integer_parsing import is_number
-from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
 
 EXIT_REASON_PREFIX = "ocf-exit-reason:"

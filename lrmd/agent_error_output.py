@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 
 from ipc.access.secret_files import MARK
 from ipc.access.secret_masking import MASK, OUTPUT_PATTERNS, embedded_secrets, is_secret, masked_output
-from lrmd.execution_outcome import printable
+from ipc.text.control_characters import printable
 from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentTraits, OcfExit, Operation
 
 WITHHELD = (

@@ -5,7 +5,7 @@ import re
 import stat
 
 from ipc.access.secret_files import MARK
-from lrmd.execution_outcome import printable
+from ipc.text.control_characters import printable
 from lrmd.messages import OcfExit, Operation
 
 TAIL_BYTES = 256 * 1024

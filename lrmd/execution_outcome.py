@@ -5,11 +5,6 @@ from typing import NamedTuple
 from lrmd.messages import AgentTraits, OperationStatus
 
 
-def printable(text: str) -> str:
-    """Replace unprintable characters in agent output with spaces, so that it is safe for logs and terminals."""
-    return "".join(character if character.isprintable() else " " for character in text)
-
-
 class ExecutionOutcome(NamedTuple):
     """The exit code, status, output and timing of one agent run."""
 

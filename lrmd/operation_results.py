@@ -5,12 +5,13 @@ import msgspec
 from ipc.access.secret_files import MARK
 from ipc.access.secret_masking import masked_output
 from ipc.log.record import Note
+from ipc.text.control_characters import printable
 from ipc.text.fence_agent_errors import fence_agent_error
 from ipc.time_units import Milliseconds
 from lrmd.agent_timeouts import ProcessRun
 from lrmd.assumed_resource_state import NO_STATUS
 from lrmd.events import AgentExited, AgentNotRun
-from lrmd.execution_outcome import ExecutionOutcome, printable
+from lrmd.execution_outcome import ExecutionOutcome
 from lrmd.messages import AgentName, Cancel, Finished, OcfExit, Operation, OperationStatus
 from lrmd.resource_state import QueuedOperation
 

@@ -13,9 +13,9 @@ from crmd.dc.outbox import DcOutbox
 from crmd.messages import Done, Failed, ReloadResource
 from crmd.peer_messages import ForwardAnswer, OrderDone, Term
 from ipc import exit_codes
+from ipc.text.control_characters import printable
 from ipc.time_units import Milliseconds
 from lrmd.action_types import RELOAD_SERVICE
-from lrmd.execution_outcome import printable
 from lrmd.messages import AgentName, OcfExit, Operation, inner_name
 
 _TIMEOUT_MAX_MS = 3_600_000

@@ -14,8 +14,8 @@ from cib.document import Document
 from crmd.client import ClientError
 from host.health.failover.node_facts import NodeFacts, Scope
 from host.health.observation import CANNOT_START, Observation
+from ipc.text.control_characters import printable
 from ipc.transport.safe_decoding import from_json
-from lrmd.execution_outcome import printable
 from manage.actions.node_inspection import inspect_node
 from manage.actions.remote_node_requests import joined_machines
 from manage.actions.run_on_nodes import map_nodes

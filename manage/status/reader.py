@@ -16,6 +16,7 @@ from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import MINUS_INFINITY, add_scores, interval_ms_or, leading_integer, score_or
 from cib.values.xml_element_interface import Element
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import printable
 from ipc.text.integer_parsing import is_number
 from manage.status.model import (
     UNKNOWN,
@@ -385,7 +386,7 @@ class StatusReader:
                     )
                     if output := entry.get("error-output"):
                         self._error_lines[key[0], entry.get("error-output-of", "")] = tuple(
-                            map(_printable, output.splitlines())
+                            map(printable, output.splitlines())
                         )
         return found
 
@@ -541,11 +542,6 @@ def _cannot_run_there(entry: HistoryEntry) -> bool:
     """
     is_probe = entry.task == "monitor" and entry.interval_ms == 0
     return is_probe and (entry.rc in (_INVALID_PARAMETER, _NOT_INSTALLED) or entry.status == _STATUS_NOT_INSTALLED)
-
-
-def _printable(line: str) -> str:
-    """Remove control characters, which a remote node could otherwise send to an administrator's terminal."""
-    return "".join(filter(str.isprintable, line))
 
 
 def _is_unwanted(node: Node) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ipc.text.control_characters import printable
 from manage.status.model import ToleratingMonitor
 from pengine.document.cluster_state import HistoryEntry
 
@@ -11,7 +12,7 @@ from pengine.document.cluster_state import HistoryEntry
 def tolerating_monitors(entries: Sequence[HistoryEntry]) -> list[ToleratingMonitor]:
     """Return the monitors that have tolerated failures, and have neither ended nor reported a failure since."""
     return [
-        ToleratingMonitor(entry.interval_ms, entry.tolerated, "".join(filter(str.isprintable, entry.exit_reason or "")))
+        ToleratingMonitor(entry.interval_ms, entry.tolerated, printable(entry.exit_reason or ""))
         for entry in entries
         if entry.tolerated and not any(_supersedes(other, entry) for other in entries)
     ]

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from crmd.client import ClientError
 from ipc import exit_codes
+from ipc.text.control_characters import printable
 from ipc.transport.safe_decoding import from_json
-from lrmd.execution_outcome import printable
 from manage.actions.node_inspection import inspect_node
 from manage.actions.resource_parameters import get_parameter
 from manage.actions.run_on_nodes import (

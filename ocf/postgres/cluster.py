@@ -5,6 +5,7 @@ import sys
 import msgspec
 from msgspec.structs import replace
 
+from ipc.text.control_characters import printable
 from ipc.text.xml_escaping import quote_xml_attribute
 from ocf.lib.cluster_state import ClusterState
 from ocf.lib.cluster_tools import call_tool, tool_output
@@ -101,8 +102,7 @@ class Cluster:
     def publish(self, report: Report, note: str) -> None:
         """Publish the local instance's report and note."""
         self._set(self._node, self._report, str(report))
-        printable = "".join(each if each.isprintable() else " " for each in note)
-        self._set(self._node, self._note, " ".join(printable.split())[:_NOTE_LENGTH])
+        self._set(self._node, self._note, " ".join(printable(note).split())[:_NOTE_LENGTH])
 
     def set_score(self, node: str, score: str) -> None:
         """Set an instance's promotion score."""

@@ -18,8 +18,8 @@ from host.health.service_files.copying import CopyPlan, copy_files, plan_copy
 from host.health.service_files.differences import Aspect, Change, Difference, summarised
 from host.health.service_files.items import Examined, Item, Kind
 from ipc import exit_codes
+from ipc.text.control_characters import printable
 from ipc.tool_error import Failure
-from lrmd.execution_outcome import printable
 from manage.drill.forecast_output import columns
 from manage.status.background_health_results import expire_report
 from manage.status.failover_readiness import DataPlace

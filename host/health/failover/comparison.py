@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Unmet
 from host.health.service_files.differences import Difference, file_with_fixed_address, summarised
 from host.health.service_files.setups import Setups
+from ipc.text.control_characters import printable
 from ipc.text.formatting import abbreviated
-from lrmd.execution_outcome import printable
 from manage.common.suggested_fix import advise
 from manage.status.failover_readiness import (
     DIFFERENCE,

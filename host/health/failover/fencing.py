@@ -9,7 +9,7 @@ from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
 from host.health.failover.comparison import REMEDIES
 from host.health.failover.node_facts import NodeFacts
-from lrmd.execution_outcome import printable
+from ipc.text.control_characters import printable
 from manage.common.suggested_fix import advise
 from manage.configuration.fencing_check import fencing_device_sets, watchdog_nodes
 from manage.drill import remediation_advice

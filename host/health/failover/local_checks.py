@@ -40,8 +40,8 @@ from ipc.access.secret_masking import MASK
 from ipc.files.node_directories import NodeDirectories
 from ipc.system import start_guard_files
 from ipc.system.programs import ProgramError, ProgramTimeout, run_program
+from ipc.text.control_characters import printable
 from lrmd.classes.agent_class import AgentNotFound, Launch
-from lrmd.execution_outcome import printable
 from lrmd.messages import Operation
 from lrmd.systemd import drop_in
 from lrmd.systemd.resource_units import units_of

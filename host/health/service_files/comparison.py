@@ -21,8 +21,8 @@ from host.health.service_files.collection import (
 from host.health.service_files.differences import Difference
 from host.health.service_files.items import Examined, Item
 from ipc import exit_codes
+from ipc.text.control_characters import printable
 from ipc.tool_error import Failure
-from lrmd.execution_outcome import printable
 from manage.actions.edit_configuration import read_copy
 from manage.actions.resource_parameters import find_resource
 from manage.actions.run_on_nodes import is_local_node

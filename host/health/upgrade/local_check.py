@@ -22,8 +22,8 @@ from host.health.upgrade.systemd_units import about_systemd_units
 from host.health.upgrade.user_access import about_user_access
 from host.install.upgraded_files import LEVEL_ADVICE, LEVEL_FILE, stored_level
 from ipc.files.node_directories import NodeDirectories
+from ipc.text.control_characters import printable
 from ipc.version import VERSION
-from lrmd.execution_outcome import printable
 from manage.actions.maintenance_end import steps_when_managed
 from manage.change.ticket_risks import about_overlaps
 from manage.cib_backend import Backend, own_name
