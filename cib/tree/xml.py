@@ -18,6 +18,7 @@ from cib.tree.xpath_cost import CostGuard, CostlyExpression, is_costly
 from cib.values.xml_element_interface import described as described
 from cib.values.xml_element_interface import name_of as name_of  # Re-exported.
 from ipc.size_limits import LARGEST_MIB, MIB
+from ipc.text.control_characters import CONTROL
 
 Element = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements
 
@@ -174,10 +175,17 @@ def serialise_pretty(element: Element) -> bytes:
 
 
 def to_text(element: Element, declaration: bool = False) -> str:
-    """Return an element as a string with two-space indentation and a final newline."""
+    """Return an element as a string with two-space indentation and a final newline.
+
+    Control characters in values become character references, which a terminal displays and a parser restores.
+    """
     copy = clone(element)
     etree.indent(copy)
     text = etree.tostring(copy, encoding="unicode")
+    if not text.isascii():  # XML forbids the dangerous ASCII characters, or lxml has escaped them.
+        # A reference has no meaning in a comment or a processing instruction.
+        pattern = rf"(?s)(<!--.*?-->|<\?.*?\?>|\n)|{CONTROL}"
+        text = re.sub(pattern, lambda found: found[1] or f"&#{ord(found[0])};", text)
     return ('<?xml version="1.0" ?>\n' if declaration else "") + text + "\n"
 
 

@@ -15,6 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, Undefined
 
 from cib.values.scalars import readable_interval
 from ipc.access.secret_masking import PATTERNS, SECRET_HINT
+from ipc.text.control_characters import join_lines
 from manage.common.durations import human_duration
 from manage.frontend.actions.catalogue import Order
 from manage.frontend.view_models.capitalisation import begun
@@ -129,6 +130,7 @@ _TEMPLATES = Environment(
 _TEMPLATES.filters |= {
     "clock": _clock,
     "shell": shlex.quote,
+    "lines": join_lines,
     "whole": _whole,
     "day": _day,
     "since": _since,

@@ -6,6 +6,7 @@ import os
 from typing import TextIO
 
 from crmsh.invocation.line_wrapping import wrapped
+from ipc.text.control_characters import as_one_message
 
 _COLOURS = {"ERROR": "31;1", "WARNING": "33;1", "INFO": "32;1"}
 
@@ -20,6 +21,7 @@ def has_colours(stream: TextIO, display: str = "") -> bool:
 def write_message(stream: TextIO, level: str, text: str, line_number: int = 0, display: str = "") -> None:
     """Write a message, prefixed with its level and, unless `line_number` is 0, the input line that it refers to."""
     number = f"{line_number}: " if line_number else ""
+    text = as_one_message(text)
     if stream.isatty():
         text = wrapped(f"{level}: {number}{text}").removeprefix(f"{level}: {number}")
     shown = f"\x1b[{_COLOURS.get(level, '0')}m{level}\x1b[0m" if has_colours(stream, display) else level

@@ -11,6 +11,7 @@ from crmd.client_errors import ClientError
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.framework.command_progress import wait_until_idle
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import join_lines
 from ipc.text.integer_parsing import is_number
 from manage.actions.wait_for_controller import wait_for_controller
 from manage.cib_backend import BackendError
@@ -116,7 +117,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         state.dc or None,
         state.advice,
     )
-    session.report(document, "\n".join(lines))
+    session.report(document, join_lines(lines))
 
 
 def wait(session: ShellSession, arguments: list[str]) -> None:

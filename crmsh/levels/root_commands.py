@@ -10,6 +10,7 @@ from crmsh.levels.framework.shared_syntax import STATUS_OPTIONS
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import join_lines
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.simulation.placement_explanation import with_claims
 from manage.status.controller_status import query_controller_status
@@ -78,4 +79,4 @@ def explain(session: ShellSession, arguments: list[str]) -> None:
     found = predicted_actions.placement_of(session.backend.parsed(), *arguments)
     if controller := query_controller_status(session.backend):
         found = with_claims(found.explanation, controller.topics)
-    session.report(found, "\n".join(found.lines))
+    session.report(found, join_lines(found.lines))

@@ -18,6 +18,7 @@ from crmsh.invocation.json_output import json_text
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.shell.history_sessions import history_of
+from ipc.text.control_characters import join_lines
 from ipc.text.formatting import align_columns
 from ipc.tool_error import Failure
 from manage.actions.run_on_nodes import known_nodes
@@ -93,7 +94,7 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
         for each in found:
             outages = [one for one in each.outages if asked.is_all or one.service in meant]
             lines = account.timeline_lines(msgspec.structs.replace(each, outages=outages), told.until)
-            session.out(f"{_time(each.began)}  " + "\n".join(lines))
+            session.out(f"{_time(each.began)}  " + join_lines(lines))
         if not found:
             session.info(f"no incidents from {_time(told.since)} to {_time(told.until)}")
 
@@ -112,7 +113,7 @@ def availability(session: ShellSession, arguments: list[str]) -> None:
         _csv(session, (*account.Availability.__struct_fields__, "since", "until"), rows)
     else:
         session.out(f"From {_time(told.since)} to {_time(told.until)}:")
-        session.out("\n".join(_table(found)))
+        session.out(join_lines(_table(found)))
 
 
 def _table(found: list[account.Availability]) -> Iterable[str]:

@@ -12,6 +12,7 @@ from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.shell.history_sessions import history_of
+from ipc.text.control_characters import escape_controls, join_lines
 from manage.cib_backend import BackendError
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.configuration.sections import RESOURCES
@@ -43,7 +44,7 @@ def show_entries(
     shown = False
     for entry in history.entries() if entries is None else entries:
         if wanted(entry):
-            session.report(Log([entry]), entry.line, append=True)
+            session.report(Log([entry]), escape_controls(entry.line, keep="\n"), append=True)
             shown = True
     if not shown:
         session.report(Log([]))
@@ -80,7 +81,7 @@ def resource(session: ShellSession, arguments: list[str]) -> None:
     show_entries(session, about_resources([*_with_members(history, arguments), *members]))
     if status is not None and history.until is None:
         lines = failure_lines(status, int(time.time()), names)
-        text = "\n".join(("Current failures on all nodes:", *lines)) if lines else ""
+        text = join_lines(("Current failures on all nodes:", *lines)) if lines else ""
         session.report(failures_of(status, names), text)
 
 

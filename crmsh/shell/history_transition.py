@@ -15,6 +15,7 @@ from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document
+from ipc.text.control_characters import join_lines
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
 from manage.cib_backend import BackendError
@@ -84,7 +85,7 @@ def peinputs(session: ShellSession, arguments: list[str]) -> None:
     if session.json:
         session.report(Transitions([_document(each) for each in history.transitions(chosen)]))
     elif not verbose:
-        session.out("\n".join(str(kept.path) for kept in chosen))
+        session.out(join_lines(str(kept.path) for kept in chosen))
     else:
         zone = process_zone()
         for each in history.transitions(chosen):
@@ -146,7 +147,7 @@ def transition(session: ShellSession, arguments: list[str]) -> None:
         session.report(found)
         return
     session.out(f"Transition {kept.number} of {kept.node}, {show_time(kept.at, process_zone())}: {each.label}")
-    session.out("\n".join(f"  {line}" for line in decision.planned_actions()) or "  nothing but monitors and clean-up")
+    session.out(join_lines(f"  {line}" for line in decision.planned_actions()) or "  nothing but monitors and clean-up")
     for failure in each.run.orders.failures if each.run is not None else ():
         session.out(failure)
     text = decision.text(details="v" in arguments, scores="scores" in arguments)
@@ -190,4 +191,4 @@ def explain(session: ShellSession, arguments: list[str]) -> None:
     kept = history_of(session).find_input(arguments[0])
     decision = SchedulerReplay(kept, complete=True)
     found = decision.explain(arguments[1], arguments[2] if len(arguments) > 2 else "")
-    session.report(found, "\n".join(found.lines))
+    session.report(found, join_lines(found.lines))

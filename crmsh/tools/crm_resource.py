@@ -10,6 +10,7 @@ from crmsh.invocation.cib_selection import file_backend, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run, unexpected_arguments
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
 from manage.actions.action_error import ActionError
 from manage.actions.resource_parameters import find_resource_for_tool
@@ -296,7 +297,7 @@ def _query_xml(call: ToolCall, backend: Backend) -> int:
     for view in views:
         item = resource_item(view, ShowOptions(inactive=True))
         if item is not None:
-            call.write(f"{item.text}\n{item_lines(item.below, 1)}")
+            call.write(f"{escape_controls(item.text)}\n{item_lines(item.below, 1)}")
     call.write(f"Resource XML:\n{to_text(element)}")
     return exit_codes.OK
 
@@ -369,7 +370,7 @@ def _print_reasons(call: ToolCall, tag: XmlTag, name: str, where: list[str], fou
         call.print_text(f"Resource {name} is {'' if node in where else 'not '}running on host {node}\n")
     else:
         call.print_text(f"Resource {name} is {'running on ' + ', '.join(where) if where else 'not running'}\n")
-    call.print_text("".join(f"  * {reason.text}\n" for reason in found))
+    call.print_text("".join(f"  * {escape_controls(reason.text)}\n" for reason in found))
 
 
 def _constraints(call: ToolCall, backend: Backend) -> int:

@@ -16,6 +16,7 @@ from crmsh.invocation.tool_runner import ToolCall, run
 from crmsh.tools.crm_simulate_arguments import LIVE, STANDARD_INPUT, TOOL, Arguments
 from ipc import exit_codes
 from ipc.files.permissions import private
+from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
 from manage.common.compression import packed, read_file
@@ -168,7 +169,7 @@ def _report_warnings(call: ToolCall, sentences: list[str]) -> None:
     if call.as_xml:
         call.errors += sentences
     else:
-        sys.stderr.write("".join(f"{sentence}\n" for sentence in sentences))
+        sys.stderr.write("".join(f"{escape_controls(sentence)}\n" for sentence in sentences))
 
 
 class _Simulation:

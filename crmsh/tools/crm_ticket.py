@@ -6,6 +6,7 @@ from cib.tree.xml import Element, MalformedXml, children, descendants, new_eleme
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
+from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
 from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.cib_backend import Backend
@@ -100,8 +101,8 @@ def _list(call: ToolCall, root: Element) -> int:
         return exit_codes.OK
     order = [key for key, _ in call.given.given if key in ("info", "details", "raw")]
     for ticket in wanted:
-        call.print_text(ticket.id if order[-1] == "raw" else _ticket_line(ticket, details=order[-1] == "details"))
-        call.print_text("\n")
+        line = ticket.id if order[-1] == "raw" else _ticket_line(ticket, details=order[-1] == "details")
+        call.print_text(f"{escape_controls(line)}\n")
     return exit_codes.OK
 
 

@@ -10,6 +10,7 @@ from cib.values.validation_reports import Report
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, reject_cib_file, run, standard_input
 from ipc import exit_codes
+from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.atomic_files import write_atomically
@@ -73,7 +74,7 @@ def _answer(call: ToolCall) -> int:
         if grave:
             more = "" if verbose else " (-V may provide more detail)"
             lines.append(f"{_verdict(invalid=invalid)}{more}")
-        sys.stderr.write("".join(f"{line}\n" for line in lines))
+        sys.stderr.write("".join(f"{escape_controls(line)}\n" for line in lines))
     return exit_codes.CONFIG if grave else exit_codes.OK
 
 

@@ -19,6 +19,7 @@ from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import COMMON, Tool, ToolCall, run, unexpected_arguments
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
 from manage.actions.edit_configuration import read_copy
 from manage.actions.fence_device_queries import query_devices
@@ -394,7 +395,7 @@ def _history(call: ToolCall) -> int:
         _add_events(call.root.add("list", name="Fencing history", count=len(records)), records)
     for record in records:
         device = f", device={record.device}" if record.device and given.has("verbose") else ""
-        call.print_text(f"{fencing_line(record)}{device}\n")
+        call.print_text(f"{escape_controls(fencing_line(record) + device)}\n")
     if not given.has("quiet"):
         call.print_text(f"{len(records) or 'No'} event{'' if len(records) == 1 else 's'} found\n")
     return exit_codes.OK

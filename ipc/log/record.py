@@ -4,6 +4,8 @@ from typing import Literal
 
 import msgspec
 
+from ipc.text.control_characters import as_one_message
+
 Level = Literal["debug", "info", "notice", "warning", "error", "critical"]
 
 
@@ -24,7 +26,7 @@ class Note(msgspec.Struct, frozen=True, tag=True):
 def render(note: Note) -> str:
     """Format a record as a log line without the timestamp and process name: `level: text [event key=value ...]`."""
     tail = " ".join(f"{key}={_quoted(value)}" for key, value in note.fields.items())
-    return f"{note.level}: {note.text} [{note.event}{' ' + tail if tail else ''}]"
+    return f"{note.level}: {as_one_message(note.text)} [{note.event}{' ' + tail if tail else ''}]"
 
 
 def _quoted(value: str | int | bool) -> str:

@@ -31,4 +31,6 @@ def join_lines(lines: Iterable[str]) -> str:
 
 def as_one_message(text: str) -> str:
     """Escape a message that may have several lines. Indent its further lines, so that none looks like a new message."""
-    return escape_controls(text, keep="\n").replace("\n", "\n    ")
+    if text.isprintable():
+        return text
+    return re.sub(r"\n(?=.)", "\n    ", escape_controls(text.replace("\r\n", "\n"), keep="\n"))

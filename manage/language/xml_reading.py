@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants, is_comment, tag_of
+from ipc.text.control_characters import has_controls
 from manage.language.constraint_parsing import ROLES, is_score_word
 
 
@@ -17,7 +18,8 @@ _MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
 def check_values(element: Element) -> None:
     """Raise NotExpressible if an XML element contains values that crm syntax cannot represent.
 
-    These are empty or multi-line values, invalid scores, and `id-ref` elements that also have their own ID or children.
+    These are empty values, values with a newline or another control character, invalid scores, and `id-ref` elements
+    that also have their own ID or children.
     """
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
@@ -29,7 +31,7 @@ def check_values(element: Element) -> None:
         if each.tag in ("alert", "recipient") and each.get("path", each.get("value")) in ("{", "}"):
             raise NotExpressible("crm syntax reads a lone brace as punctuation")
         for name, value in each.items():
-            if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
+            if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or has_controls(value):
                 raise NotExpressible(f"{tag_of(each)}@{name}")
 
 

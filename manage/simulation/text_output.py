@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ipc.text.control_characters import escape_controls
 from manage.simulation.attributes_and_failures import Details
 from manage.simulation.injected_events import (
     OFFLINE,
@@ -45,7 +46,7 @@ class TextWriter:
 
     def text(self) -> str:
         """Return the output collected so far."""
-        return "".join(f"{line}\n" for line in self._lines)
+        return "".join(f"{escape_controls(line)}\n" for line in self._lines)
 
     def clock(self, line: str) -> None:
         """Add the line that states the simulated time, if there is one."""

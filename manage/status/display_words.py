@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from ipc.text.control_characters import join_lines
 from manage.status.health_finding import RISK, WELL, WRONG, Finding
 from pengine.explain.availability_types import ActualState, Condition, Service, State
 
@@ -97,7 +98,7 @@ def shown_service(service: Service, *, has_failed: bool = False) -> ShownState:
 
 def finding_lines(findings: Sequence[Finding], now: int) -> str:
     """Return one line for each finding."""
-    return "\n".join(each.line(now) for each in findings)
+    return join_lines(each.line(now) for each in findings)
 
 
 def node_names(nodes: Sequence[str], most: int = 2) -> str:

@@ -205,7 +205,7 @@ def text_as_html(text: str, chosen: HtmlOptions) -> str:
     """Convert a tool's text output to an HTML page, with headings and nested lists."""
     out: list[str] = []
     depth = 0
-    for line in [*text.splitlines(), ""]:
+    for line in [*text.split("\n"), ""]:
         level = (len(line) - len(line.lstrip())) // 2 if line.lstrip().startswith("* ") else 0
         while depth > level:
             out.append("    " * depth + "</ul>")

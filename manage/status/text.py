@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ipc.status_notices import SCHEDULER_FAILED
+from ipc.text.control_characters import escape_controls
 from manage.status.display_options import ShowOptions
 from manage.status.fencing_text import fencing_blocks
 from manage.status.model import ClusterStatus
@@ -116,7 +117,7 @@ def _disabled_notice(status: ClusterStatus, options: ShowOptions) -> list[str]:
         return []
     # The notes are omitted in a pipe, where a cluster that recovers nothing must not look healthy either.
     if failures := [text for text, topic in status.topics.items() if topic.code == SCHEDULER_FAILED]:
-        return [f"{head}  {failures[0][:1].upper()}{failures[0][1:]}\n"]
+        return [f"{head}  {escape_controls(failures[0][:1].upper() + failures[0][1:])}\n"]
     if status.summary.maintenance_mode:
         return [head + "  The cluster will not attempt to start, stop or recover services\n"]
     if status.summary.stop_all:

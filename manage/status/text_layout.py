@@ -6,6 +6,8 @@ import time
 
 from msgspec import Struct, field
 
+from ipc.text.control_characters import escape_controls
+
 
 class Item(Struct):
     """A list item and its nested items."""
@@ -29,11 +31,11 @@ def format_timestamp(seconds: int) -> str:
 
 
 def item_lines(items: list[Item], depth: int) -> str:
-    """Render items as a bulleted list, with two spaces of indentation per level."""
+    """Render items as a bulleted list, with two spaces of indentation per level and one line per item."""
     out = []
     for item in items:
         if item.text:
-            out.append(f"{'  ' * depth}* {item.text}\n")
+            out.append(f"{'  ' * depth}* {escape_controls(item.text)}\n")
         out.append(item_lines(item.below, depth + 1))
     return "".join(out)
 

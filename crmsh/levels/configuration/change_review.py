@@ -10,6 +10,7 @@ from crmsh.invocation.terminal_messages import has_colours
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import is_attended
 from ipc.files.node_directories import NodeDirectories
+from ipc.text.control_characters import as_one_message, join_lines
 from manage.change.review import Review
 from manage.configuration.archived_versions import author_of_change
 from manage.configuration.changed_objects import short_list, touched_names
@@ -46,7 +47,7 @@ def print_plan(session: ShellSession, review: Review) -> None:
 
 def plan_as_comments(review: Review) -> str:
     """Return the cluster's reaction to a change as comments, so that a command's output remains valid crm syntax."""
-    return "\n".join(f"# {line.text}" for line in preview_lines(review.effects)) if review.effects else ""
+    return join_lines(f"# {line.text}" for line in preview_lines(review.effects)) if review.effects else ""
 
 
 def _service_lines(services: list[AffectedService] | None) -> list[str]:
@@ -136,4 +137,4 @@ def _conflict_lines(session: ShellSession, conflict: ObjectConflict, current: El
 
 
 def _print(session: ShellSession, lines: list[str]) -> None:
-    session.err_stream.write("".join(f"{line}\n" for line in lines))
+    session.err_stream.write("".join(f"{as_one_message(line)}\n" for line in lines))

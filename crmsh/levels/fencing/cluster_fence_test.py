@@ -11,6 +11,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt
 from host.health.checks_on_nodes import misdirected_bmcs
+from ipc.text.control_characters import join_lines
 from ipc.text.formatting import align_columns
 from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.drill.failover_forecast import Fate
@@ -26,7 +27,7 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("fence-test: --reset may be given only once")
     target = known_node(session.backend, nodes[0]) if nodes else ""
     found = check_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
-    session.report(found, "\n".join(table(found)))
+    session.report(found, join_lines(table(found)))
     for sentence in (*found.consequences, *slow_device_warnings(found, session.backend.parsed()), *found.unverified):
         session.warning(sentence)
     if target:
@@ -57,7 +58,7 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     wrong = (each.text for each in misdirected_bmcs(session.backend, session.backend.parsed()) if each.node == target)
     plan = replace(plan, objections=(*wrong, *plan.objections))
     steps = [f"  {_step(each)}" for each in plan.fates] or ["  move nothing"]
-    session.out("\n".join([f"when {target} is reset, the cluster will", *steps]))
+    session.out(join_lines([f"when {target} is reset, the cluster will", *steps]))
     require_safe(session, plan)
     if not _is_confirmed(session, target):
         raise CommandError(f"{target} was not reset: type its full name at the prompt, or use -y")
@@ -68,7 +69,7 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     else:
         session.out("the cluster has recovered the node's resources")
     if result.measurement is not None:
-        session.out("\n".join(describe_measurement(target, result.measurement)))
+        session.out(join_lines(describe_measurement(target, result.measurement)))
 
 
 def describe_measurement(target: str, measured: Measurement) -> Iterator[str]:

@@ -20,6 +20,7 @@ from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.lazy_import import on_demand
 from ipc.system.node_name import local_node_name
+from ipc.text.control_characters import as_one_message, escape_controls
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend, read_cib
 from manage.language.word_splitting import Word
@@ -258,9 +259,11 @@ class ShellSession(Struct, eq=False):
         text = text if text.endswith("\n") or not text else text + "\n"
         if self.json and text:
             self.json.add_message("info", text.rstrip("\n"), [])
-        elif text.count("\n") >= _LONG_LINES and self.out_stream.isatty():
+        elif self.out_stream.isatty():
+            # A script gets the true value of a query. ESC begins the shell's own colours, and XML cannot contain it.
+            text = escape_controls(text, keep="\n\x1b")
             self.out_stream.flush()
-            if external_programs.page(text, self.preference("pager")):
+            if text.count("\n") >= _LONG_LINES and external_programs.page(text, self.preference("pager")):
                 return
         self.out_stream.write(text)
 
@@ -273,7 +276,7 @@ class ShellSession(Struct, eq=False):
         number = self.line_number if level in ("ERROR", "WARNING") else 0
         write_message(self.err_stream, level, text, number, self.display)
         for line in details:
-            self.err_stream.write(f"{line}\n")
+            self.err_stream.write(f"{as_one_message(line)}\n")
         if self.json:
             self.json.add_message(level, text, list(details))
 

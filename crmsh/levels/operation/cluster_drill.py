@@ -14,6 +14,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import join_lines
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import Forecaster, abbreviated_list
@@ -59,11 +60,11 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     forecaster = Forecaster(session.backend.parsed(), evidence, now)
     if named := [_online(forecaster, word) for word in given.words]:
         loss = forecaster.predict_node_loss(*dict.fromkeys(named))
-        session.report(loss, json_text(loss) if as_json else "\n".join(forecast_output.details(loss, now)))
+        session.report(loss, json_text(loss) if as_json else join_lines(forecast_output.details(loss, now)))
         losses = [loss]
     else:
         forecast = forecaster.forecast(pairs=True if given.has("--pairs") else None)
-        session.report(forecast, json_text(forecast) if as_json else "\n".join(forecast_output.table(forecast)))
+        session.report(forecast, json_text(forecast) if as_json else join_lines(forecast_output.table(forecast)))
         losses = [each for each in forecast.losses if each.kind != "pair"]
     for name in sorted(accepted - {each.title for each in losses}):
         session.warning(

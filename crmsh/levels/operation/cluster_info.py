@@ -5,6 +5,7 @@ from __future__ import annotations
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.confirmations import require_live_cib
 from host.setup.machine_state import machine_setup
+from ipc.text.control_characters import join_lines
 
 
 def info(session: ShellSession, _: list[str]) -> None:
@@ -21,4 +22,4 @@ def info(session: ShellSession, _: list[str]) -> None:
     }
     if setup.state == "running":
         rows["quorum"] = "yes" if setup.quorate else "no"
-    session.report(setup, "\n".join(f"{label}: {value}" for label, value in rows.items() if value))
+    session.report(setup, join_lines(f"{label}: {value}" for label, value in rows.items() if value))

@@ -16,6 +16,7 @@ from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.failover_warnings import check_destinations, warn_about_switchover
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import escape_controls, join_lines
 from manage.actions.edit_configuration import edit, read_copy
 from manage.actions.fence_node import request_fencing
 from manage.actions.nodes import (
@@ -71,10 +72,10 @@ def show(session: ShellSession, arguments: list[str]) -> None:
         session.report(ConfiguredNodes(described))
         return
     for node, each in zip(nodes, described, strict=True):
-        session.out(f"{each.name}({each.id}): {each.type}{'' if each.online else '(offline)'}")
+        session.out(escape_controls(f"{each.name}({each.id}): {each.type}{'' if each.online else '(offline)'}"))
         for content in children(node):
             pairs = [pair for pair in children(content) if pair.tag == "nvpair"]
-            session.out("".join(f"\t{pair.get('name')}={pair.get('value')}\n" for pair in pairs))
+            session.out(join_lines(f"\t{pair.get('name')}={pair.get('value')}" for pair in pairs))
 
 
 def _described(copy: WorkingCopy, node: Element) -> ConfiguredNode:

@@ -12,6 +12,7 @@ from crmd.messages import Done
 from crmsh.levels.framework.autocommit import FORCE_WORDS
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.stray_arguments import reject_stray
+from ipc.text.control_characters import join_lines
 from manage.actions.agent_tracing import trace as let_trace
 from manage.actions.agent_tracing import untrace as end_trace
 from manage.actions.cleanup_targets import check_resource, clean_up
@@ -99,7 +100,7 @@ def failures(session: ShellSession, arguments: list[str]) -> None:
     if arguments:
         check_resource(WorkingCopy(data.root), arguments[0])
         wanted = primitive_names(status.resources, arguments[0])
-    text = "\n".join(failure_lines(status, int(time.time()), wanted)) or "No failed operations."
+    text = join_lines(failure_lines(status, int(time.time()), wanted)) or "No failed operations."
     session.report(failures_of(status, wanted), text)
 
 
@@ -153,7 +154,7 @@ def failcount(session: ShellSession, arguments: list[str]) -> None:
         total = sum(score_or(value) for _, _, value in found)
         session.report(
             FailCountAttributes([FailCountAttribute(at, name, score_or(value)) for at, name, value in found]),
-            "\n".join(lines)
+            join_lines(lines)
             or f"scope=status name=fail-count-{resource} value={total if total < INFINITY else 'INFINITY'}",
         )
     elif verb == "set" and 4 <= len(arguments) <= 6:

@@ -11,6 +11,7 @@ from crmsh.levels.root_commands import report_leftover_constraints
 from crmsh.tools import crm_mon
 from crmsh.tools.crm_resource_operations import operation_history, operation_lines
 from ipc.lazy_import import on_demand
+from ipc.text.control_characters import join_lines
 from manage.actions.cleanup_targets import check_resource
 from manage.actions.edit_configuration import read_copy
 from manage.configuration.resource_references import constraints_of, refers_to
@@ -50,7 +51,7 @@ def operations(session: ShellSession, arguments: list[str]) -> None:
     if session.json:
         session.report(operation_history(data, *arguments))
     else:
-        session.out("\n".join(operation_lines(data, *arguments)))
+        session.out(join_lines(operation_lines(data, *arguments)))
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
@@ -78,7 +79,7 @@ def locate(session: ShellSession, arguments: list[str]) -> None:
             session.report(Locations([Location(name, list(dict(places)), promoted)]), append=True)
             continue
         running, missing = location_lines(data, name)
-        session.out("\n".join(running))
+        session.out(join_lines(running))
         for line in missing:
             session.err_stream.write(f"{line}\n")
 
@@ -98,4 +99,4 @@ def scores(session: ShellSession, arguments: list[str]) -> None:
     if session.json:
         session.report(predicted_actions.prediction_of(session.backend.parsed(), scores=True))
     else:
-        session.out("\n".join(predicted_actions.scores_of(session.backend.parsed())))
+        session.out(join_lines(predicted_actions.scores_of(session.backend.parsed())))
