@@ -13,12 +13,14 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from host.health.runner import examine
 from ipc.lazy_import import on_demand
+from manage.common.suggested_fix import advise
 from manage.status.display_words import finding_lines
 from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_check_results import CheckResult, check_results, failure_summary
-from manage.status.health_finding import Finding
+from manage.status.health_check_results import CheckResult, by_severity, check_results, failure_summary
+from manage.status.health_finding import UNSEEN, WELL, Finding
 from manage.status.merged_findings import merge_equal
 from manage.status.replication_status import ReplicaStatus
+from manage.status.text_layout import plural
 from pengine.explain.availability_types import Service
 
 if TYPE_CHECKING:
@@ -52,14 +54,30 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     if arguments[:1] in (["knet"], ["sles16"]):
         knet_health.health(session, arguments)
         return
-    given = parse_options("health [-q|--quiet] [--json]", arguments)
+    given = parse_options("health [-a|--all] [-q|--quiet] [--json]", arguments)
     seen, found = examine(session.backend)
     checks = check_results(found)
     if given.has("--quiet"):
         found = [each for each in found if each.is_notable and each.code not in _TUNING]
     document = ClusterHealth(seen.summary.state, seen.services, found, checks, seen.failover, seen.replication)
     found = merge_equal(found)
-    lines = finding_lines(found, int(time.time()))
+    is_complete = given.has("--all") or given.has("--quiet")
+    lines = finding_lines(found if is_complete else _condensed(found), int(time.time()))
     session.report(document, json_text(document) if given.has("--json") else lines)
     if verdict := failure_summary(found):
         raise CommandError(verdict)
+
+
+def _condensed(findings: list[Finding]) -> list[Finding]:
+    """Replace the passed checks with one line, and those that only a real failover can complete with another."""
+    # A passed check that offers advice is kept, because the user would not look for the advice.
+    passed = [each for each in findings if each.level == WELL and each.remedy is None]
+    untested = [each for each in findings if each.level == UNSEEN and not each.is_notable]
+    shown = [each for each in findings if each not in passed and each not in untested]
+    if untested:
+        text = f"{plural(len(untested), 'check')} can be completed only by a real failover or a fencing test"
+        shown.append(Finding(UNSEEN, text))
+    if passed:
+        text = f"{plural(len(passed), 'check')} passed"
+        shown.append(Finding(WELL, text, advise("List all results", "crm cluster health", "--all")))
+    return by_severity(shown)

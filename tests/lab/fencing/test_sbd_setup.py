@@ -96,7 +96,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
             assert "sbd on node2 does not watch /dev/two" in site.do(f"! crm cluster {check}")
         site.do("crm resource param fencing-sbd set devices /dev/one")
         site.settle()
-        assert "sbd watches the fencing disks" in site.ask("crm cluster health")
+        assert "sbd watches the fencing disks" in site.ask("crm cluster health --all")
         erase(site, "/dev/two")
 
         assert "resources such as job are running" in site.ask("crm sbd configure watchdog-timeout=40")

@@ -104,7 +104,7 @@ def test_replica_is_cut_off(lab):
     configure(lab, REDIS)
     PlainSite(lab).says("crm_mon -1", "Promoted node1")
     shell(lab, "crm -w configure delete first")
-    PlainSite(lab).says("sleep 3; crm cluster health", "cache is replicated")
+    PlainSite(lab).says("sleep 3; crm cluster health --all", "cache is replicated")
 
     shell(lab, firewall("forward", "tcp dport 6379 reject with tcp reset"), "node2")
     assert_identified(lab, "cache is not replicated .*node2")

@@ -105,7 +105,7 @@ def test_redis_in_a_bundle_is_checked_from_a_node_that_hosts_no_replica(make_clu
         return lab[host].run(["sh", "-c", line]).stdout.strip()
 
     def health() -> str:
-        return observer.run(["crm", "cluster", "health"], check=False).stdout
+        return observer.run(["crm", "cluster", "health", "--all"], check=False).stdout
 
     def wait_for_replication() -> None:
         lab.wait_for(

@@ -92,7 +92,7 @@ class PafCluster:
     def wait_health(self, text: str) -> None:
         def is_reported() -> bool:
             time.sleep(2)
-            return text in self.lab["node3"].run(["crm", "cluster", "health"], check=False).stdout
+            return text in self.lab["node3"].run(["crm", "cluster", "health", "--all"], check=False).stdout
 
         self.lab.wait_for(f"health reports '{text}'", is_reported)
 

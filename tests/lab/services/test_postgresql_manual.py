@@ -30,7 +30,7 @@ def sql(site: PlainSite, node: str, statements: str) -> str:
 
 def wait_in_sync(site: PlainSite, primary: str) -> None:
     site.says(f"crm_attribute -l reboot -n master-db -G -N {OTHER[primary]}", "value=100\n")
-    site.says("crm cluster health", f"OK           db is replicated from {primary} to", "is synchronous")
+    site.says("crm cluster health --all", f"OK           db is replicated from {primary} to", "is synchronous")
 
 
 def wait_served(site: PlainSite) -> None:
@@ -51,7 +51,7 @@ def test_a_new_database_is_set_up_and_operated() -> None:
         site.do(block("postgresql.md", "Change settings and access rules"))
         site.says("crm cluster health", "lowered for role shop", "maintenance_work_mem (9MB on node1, the default on")
         site.do("crm resource param db merge settings 'lock_timeout=1h'")
-        site.says("crm cluster health", "restart pending", "OK           db is replicated")
+        site.says("crm cluster health --all", "restart pending", "OK           db is replicated")
         assert "max_connections (" not in site.ask("crm cluster health"), "a pending restart is no difference"
         site.do(block("postgresql.md", "of the primary, switch over:"))
         wait_in_sync(site, "node2")

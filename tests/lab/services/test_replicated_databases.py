@@ -156,7 +156,7 @@ def write(site: Site, client: str, value: str) -> None:
     """When both nodes say that it is replicated, and until the other instance has it."""
     for name in site.names:
         site.wait(
-            f"{name} says that it is replicated", lambda name=name: is_ready(site.ask("crm cluster health", name))
+            f"{name} says that it is replicated", lambda name=name: is_ready(site.ask("crm cluster health --all", name))
         )
     site.assert_ready_to_fail_over()
     assert site.do(client, stdin=f"SET orders {value}\nWAIT 1 0\n").split() == ["OK", "1"]

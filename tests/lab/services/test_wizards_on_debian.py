@@ -149,14 +149,14 @@ def test_replicated_postgresql(site: Site) -> None:
         return client(site, f"PGCONNECT_TIMEOUT=5 psql -Atq postgresql://shop:secret@{ADDRESS}/shop -c '{text}'")
 
     follow(site, page("postgresql-ha", given={"node": "node2"}))
-    site.says("crm cluster health", "OK           db is replicated from node2 to node1")
+    site.says("crm cluster health --all", "OK           db is replicated from node2 to node1")
     assert "lrm://" in site.do("cibadmin -Q -o resources; crm resource secret db check replication_password")
     making = "create user shop password 'secret'; create database shop owner shop;"
     site.do("cd /; runuser -u postgres -- psql -v ON_ERROR_STOP=1", "node2", stdin=making)
     assert sql("create table orders as select 42 as number; select number from orders") == "42\n"
     site.assert_ready_to_fail_over()
     site.reboot("node2")
-    site.says("crm cluster health", "OK           db is replicated from node1 to node2")
+    site.says("crm cluster health --all", "OK           db is replicated from node1 to node2")
     assert sql("select number from orders") == "42\n"
 
 

@@ -222,7 +222,7 @@ def test_no_request_fails_with_bare_primitives_postgresql_and_console_users(engi
             site.everywhere(installation(site, debian_package.current()))
             site.do(block("upgrade.md", "Check all members"))
             site.do(block("upgrade.md", "Then restart the members"))
-            site.says("crm cluster health", "db is replicated from node1 to", "is synchronous")
+            site.says("crm cluster health --all", "db is replicated from node1 to", "is synchronous")
 
         for name in site.names:
             site.says("ss -Hltn", ":7630", on=name)

@@ -142,7 +142,7 @@ def test_health_distinguishes_lost_and_new_remote_nodes(cib: Path, lines: str, s
 
 def test_deliberately_stopped_remote_node_is_not_reported_missing(cib: Path) -> None:
     cib.write_text(cluster("state db7 in_ccm=0\nhistory n2 web start 0\nhistory n1 g stop 0\nhistory n1 vm stop 0"))
-    ran = run(cib, "resource stop db7", "resource stop vm", "cluster health")
+    ran = run(cib, "resource stop db7", "resource stop vm", "cluster health --all")
     assert "all nodes are online" in ran.out, ran.out
 
 

@@ -105,7 +105,7 @@ def test_trace_adds_an_operation_parameter_and_untrace_removes_it(cib: Path) -> 
 
 
 def test_health_lists_problems_and_remedies_by_severity(cib: Path) -> None:
-    ran = run(cib, "cluster health")
+    ran = run(cib, "cluster health --all")
     assert re.sub(", for .* now", "", ran.out).splitlines() == [
         "CRITICAL     node beta is offline. Start the cluster software: run 'crm cluster start beta' on beta",
         "CRITICAL     site is down and is being restarted on alpha: "
