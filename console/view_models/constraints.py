@@ -30,14 +30,14 @@ class Constraint(Struct, frozen=True):
 
 
 class Constraints(Struct, frozen=True):
-    """The first 500 matching constraints and the total number of matches."""
+    """The matching constraints and their number."""
 
     constraints: list[Constraint]
     total: int
 
 
-def constraints(snapshot: Snapshot, text: str = "") -> Constraints:
-    """Return the constraints whose ID, type, node or resources contain `text`. Raises Failure."""
+def constraints(snapshot: Snapshot, text: str = "", limit: int | None = None) -> Constraints:
+    """Return up to `limit` constraints whose ID, type, node or resources contain `text`. Raises Failure."""
     copy = snapshot.copy
     fitting = [
         each
@@ -48,7 +48,7 @@ def constraints(snapshot: Snapshot, text: str = "") -> Constraints:
     formatted = formatter_for(copy)
     rows = [
         Constraint(each.get("id", ""), kind_of(each), _named(each), formatted([each]), each.get("id") in left)
-        for each in fitting[:ROWS_MAX]
+        for each in fitting[:limit]
     ]
     return Constraints(rows, len(fitting))
 

@@ -109,9 +109,7 @@ OPERATIONS = {
     "GET /resources/{name}/explanation": ApiOperation(
         "explainResource", "The reasons for a resource's placement", ExplainedPlacement, query=("node",)
     ),
-    "GET /constraints": ApiOperation(
-        "listConstraints", "The first 500 matching constraints", Constraints, query=("text",)
-    ),
+    "GET /constraints": ApiOperation("listConstraints", "The matching constraints", Constraints, query=("text",)),
     "GET /nodes": ApiOperation("listNodes", "All nodes", NodeList),
     "GET /nodes/{name}": ApiOperation("getNode", "Node details", NodeDetails),
     "GET /plans": ApiOperation("listPlans", "Planned cluster actions", PlanList),

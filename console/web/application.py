@@ -16,7 +16,7 @@ from starlette.routing import Route
 
 from console.drafts.store import APPLY, Drafts
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
-from console.view_models.constraints import constraints
+from console.view_models.constraints import ROWS_MAX, constraints
 from console.view_models.metrics import TYPE, metrics
 from console.view_models.resource_graph import resource_graph
 from console.view_models.status_page import service_summary
@@ -155,7 +155,9 @@ def application(engine: PageThread, memory: int | None = None) -> Starlette:
             page("/resources", "resources.html", _resources),
             page("/resources/{name:path}", "resource.html", lambda p, r: {"details": resource_details(p, _name(r))}),
             page(
-                "/constraints", "constraints.html", lambda p, r: {"found": constraints(p, _text(r)), "text": _text(r)}
+                "/constraints",
+                "constraints.html",
+                lambda p, r: {"found": constraints(p, _text(r), ROWS_MAX), "text": _text(r)},
             ),
             page("/graph", "graph.html", _graph),
             page("/nodes", "nodes.html", lambda p, r: {"nodes": nodes(p)}),

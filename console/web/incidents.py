@@ -26,6 +26,7 @@ from manage.frontend.view_models.incidents import Record, incident_view, record
 from manage.history import incidents
 
 PLACE = f"{HISTORY}/incidents"
+_LISTED_MAX = 200
 FRAMES = (("24h", "24 hours"), ("7d", "week"), ("30d", "30 days"), ("365d", "year"))
 _USUAL_S = 30 * 86400
 _SAME_MS = 60_000
@@ -54,6 +55,7 @@ class IncidentRoutes:
         since, found = await self._in_range(request)
         chart = await self._engine.run(lambda: availability_chart(found, since, given.get("text", "").strip()))
         summary = await self._record(request, found)
+        summary = msgspec.structs.replace(summary, incidents=summary.incidents[:_LISTED_MAX])
         return await self._page(request, "incidents.html", found=summary, chart=chart, **chosen)
 
     async def _get_json(self, request: Request) -> Response:

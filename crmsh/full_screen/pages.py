@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from crmsh.full_screen.dashboard import recent_events, replication, time_of
 from crmsh.full_screen.text import HEADING, Span
+from ipc.text.formatting import abbreviated
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.health_findings import Trouble, health
 from manage.frontend.view_models.last_operations import Event
@@ -19,6 +20,7 @@ from manage.status.health_finding import SEVERITIES, UNSEEN, WRONG
 from manage.status.resource_location import find_views
 from manage.status.service_text import sentence
 
+_REASONS_MAX = 20
 _OPERATIONS_MAX = 20
 
 
@@ -76,7 +78,7 @@ def resource_page(name: str, snapshot: Snapshot) -> list[Span]:
     page += section("Explanation", why)
     if failover := snapshot.failover.get(name):
         reasons = (f"{', '.join(each.nodes)}: {each.text}" if each.nodes else each.text for each in failover.reasons)
-        page += section("Failover readiness", (Span(*readiness(failover)), *reasons))
+        page += section("Failover readiness", (Span(*readiness(failover)), *abbreviated(list(reasons), _REASONS_MAX)))
     page += section("Last operations", (_operation(snapshot, each) for each in operations[:_OPERATIONS_MAX]))
     configuration = (line for part in parts for text in (part.text, part.constraints) for line in text.splitlines())
     return page + section("Configuration", configuration)

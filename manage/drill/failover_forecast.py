@@ -141,6 +141,8 @@ class Forecast(Struct, frozen=True):
     """The time since which resource starts have been recorded, or 0 if only the CIB status was available."""
     left_out: tuple[str, ...]
     """Notes on the aspects that the predictions do not cover."""
+    omitted: tuple[str, ...] = ()
+    """The services that the predictions omit because they are down or not monitored."""
 
 
 class Forecaster:
@@ -198,12 +200,16 @@ class Forecaster:
             )
         losses += [*self._link_failures(), *self._device_failures(), *self._arbiter_failure()]
         since = min((each.since for each in self._evidence.starts if each.since), default=0)
-        return Forecast(str(self._document.version), self._now, tuple(sorted(losses, key=_rank)), since, (*left_out,))
+        ranked = tuple(sorted(losses, key=_rank))
+        return Forecast(str(self._document.version), self._now, ranked, since, (*left_out,), self._unserved())
+
+    def _unserved(self) -> tuple[str, ...]:
+        return tuple(each.name for each in self.rehearsal.services if not each.is_served and each.state != "off")
 
     def _limitations(self) -> Iterator[str]:
         if not self.nodes:
             yield "no node failures were simulated, because no node is online in this CIB"
-        if unserved := [each.name for each in self.rehearsal.services if not each.is_served and each.state != "off"]:
+        if unserved := self._unserved():
             yield f"services that were omitted because they are down or not monitored: {abbreviated_list(unserved)}"
         if self._evidence.messaging is None:
             yield "link status, arbiter status and fencing test results are available only from a running cluster"
@@ -258,9 +264,7 @@ class Forecaster:
     def _quorum_advice(self, lost: int) -> Remedy:
         """Return advice that would let the cluster keep quorum after `lost` members fail."""
         if away := [name for name in self._voters if name not in self._members]:
-            return advise(
-                f"Bring {abbreviated_list(away)} back into the cluster", "crm cluster start", on=", ".join(away)
-            )
+            return advise(f"Bring {', '.join(away)} back into the cluster", "crm cluster start", on=", ".join(away))
         if self._evidence.is_arbiter_silent and self._evidence.votes is not None:
             return self._arbiter_advice()
         if len(self._voters) == 1:
@@ -302,9 +306,9 @@ class Forecaster:
         """Yield the problems that block all recovery: nodes that cannot be fenced, and loss of quorum."""
         if unfenced:
             yield (
-                f"no device can fence {abbreviated_list(unfenced)}, so failover waits until an administrator "
+                f"no device can fence {', '.join(unfenced)}, so failover waits until an administrator "
                 "confirms the fencing manually",
-                remediation_advice.add_device(abbreviated_list(unfenced)),
+                remediation_advice.add_device(", ".join(unfenced)),
             )
         if not ending.quorate and self._cluster.quorum_policy != "ignore":
             yield "the remaining nodes would have no quorum", self._quorum_advice(len(set(lost) & set(self._members)))
@@ -314,14 +318,14 @@ class Forecaster:
     ) -> Iterator[Trouble]:
         """Yield the risks of the scheduler's recovery plan, such as overload or promotion of an outdated replica."""
         if others := [name for name in ending.fenced if name not in lost]:
-            mend = advise(f"Allow the resources that {abbreviated_list(others)} depends on to run on another node")
+            mend = advise(f"Allow the resources that {', '.join(others)} depends on to run on another node")
             if not ending.quorate:
                 mend = remediation_advice.STOP_WITHOUT_QUORUM
-            yield f"{abbreviated_list(others)} would also be fenced", mend
+            yield f"{', '.join(others)} would also be fenced", mend
         yield from self._overloaded(ending)
         if device == "failed":
             yield (
-                f"no fencing device for {abbreviated_list(ending.fenced)} passed its last test, and failover cannot "
+                f"no fencing device for {', '.join(ending.fenced)} passed its last test, and failover cannot "
                 "proceed without fencing",
                 remediation_advice.REPAIR_DEVICE,
             )
@@ -460,9 +464,9 @@ class Forecaster:
         running = [self._replica_on[part.name, name] for name in left if (part.name, name) in self._replica_on]
         if any((each.instance.promotion_score or 0) > 0 for each in running if each.instance.node not in ending.gone):
             return None
-        said = abbreviated_list(f"{name}: {self._sync_of(part.name, name, ending)[1]}" for name in left)
+        said = ", ".join(f"{name}: {self._sync_of(part.name, name, ending)[1]}" for name in left)
         return f"no remaining instance has a positive promotion score ({said})", [
-            remediation_advice.catch_up(part.name, abbreviated_list(left))
+            remediation_advice.catch_up(part.name, ", ".join(left))
         ]
 
     def _overloaded(self, ending: SimulationResult) -> Iterator[Trouble]:
@@ -526,9 +530,7 @@ class Forecaster:
             said = "not asked" if not checks else "answered" if is_good else "failed"
             troubles = [] if is_good else [("the device failed its last test", remediation_advice.REPAIR_DEVICE)]
             if bare:
-                remark = (
-                    f"no other device can fence {abbreviated_list(bare)}, so services could not fail over from there"
-                )
+                remark = f"no other device can fence {', '.join(bare)}, so services could not fail over from there"
                 troubles.append((remark, remediation_advice.SECOND_DEVICE))
             at = max((each.checked_at for each in checks), default=0)
             yield _with_problems(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
@@ -549,7 +551,7 @@ class Forecaster:
             mend = remediation_advice.SECOND_LINK
             if others:
                 mend = advise(
-                    f"Find out why {abbreviated_list(cut)} cannot be reached on {abbreviated_list(others)}",
+                    f"Find out why {', '.join(cut)} cannot be reached on {', '.join(others)}",
                     "crm cluster check",
                 )
             found = self._split(cut, mend) if cut else Loss("link", (), WELL)
@@ -565,7 +567,7 @@ class Forecaster:
             return self._race(mend)
         if self._has_quorum(near):
             found = self.predict_node_loss(*cut, failure="hang")
-            remark = f"{abbreviated_list(cut)} cannot be reached on any other link"
+            remark = f"{', '.join(cut)} cannot be reached on any other link"
         elif winner := next((name for name in cut if self._has_quorum([name])), None):
             found = self.predict_node_loss(*(name for name in self._members if name != winner), failure="hang")
             remark = f"the cluster would be partitioned, and {winner} would keep quorum"

@@ -7,6 +7,7 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ipc.text.formatting import abbreviated
 from manage.common.suggested_fix import Remedy, advise
 
 FailoverState = Literal["ready", "not-checked", "blocked", "pinned"]
@@ -96,4 +97,4 @@ def _risk(summary: str, reasons: Sequence[FailoverReason]) -> tuple[str, Remedy]
     texts = list(dict.fromkeys(each.text for each in reasons))
     commands = (each.remedy for each in reasons if each.remedy and each.remedy.action)
     remedy = next(commands, None) or reasons[0].remedy or advise("Show the details", "crm cluster health")
-    return f"{summary}: {'; '.join(texts[:_REASONS_MAX])}", remedy
+    return f"{summary}: {'; '.join(abbreviated(texts, _REASONS_MAX, 'more reasons'))}", remedy

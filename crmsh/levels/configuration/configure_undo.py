@@ -102,7 +102,7 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
             raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
         _load_version(session, versions[int(arguments[0])])
         return
-    found, lines = checkpoints_of(versions[:CHECKPOINTS_SHOWN]), []
+    found, lines = checkpoints_of(versions if session.json else versions[:CHECKPOINTS_SHOWN]), []
     for each in found:
         listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
         written = f", committed {each.written}" if each.written else ""

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from host.health.failover.node_facts import Listener, NodeFacts, ResourceFacts, Unmet
 from host.health.service_files.differences import Difference, file_with_fixed_address, summarised
 from host.health.service_files.setups import Setups
 from ipc.text.control_characters import printable
-from ipc.text.formatting import abbreviated
 from manage.common.suggested_fix import advise
 from manage.status.failover_readiness import (
     DIFFERENCE,
@@ -37,7 +36,6 @@ REMEDIES = {
 """The advice for each kind of problem that only the node inspection finds."""
 _NO_RESULT = FailoverReason("not-checked", "inspection", "the node did not report")
 _NO_NODES = FailoverReason("not-checked", "inspection", "no results from the nodes are available")
-_DIFFERENCES_MAX = 3
 _UNFINISHED = FailoverReason("not-checked", "inspection", "the node's checks did not reach every resource")
 
 
@@ -92,7 +90,7 @@ class NodeComparison:
             yield FailoverReason("not-checked", NOT_COMPARED, printable(each.text), resource)
         found = [each for each in found if each.change != "not-checked" and not each.is_inherited]
         remedy = advise("List the differences", "crm resource diff-files", service)
-        for text in _texts(each for each in found if each.name not in known):
+        for text in (printable(each.text) for each in found if each.name not in known):
             yield FailoverReason("warns" if is_running else "blocks", DIFFERENCE, text, resource, remedy)
         for address in () if is_running or source != active else {each.address for each in reference.listeners}:
             is_own = address in self._facts[active].addresses and address not in self._facts[node].addresses
@@ -116,7 +114,7 @@ class NodeComparison:
             texts = [f"compared with {source}, {each.text}" for each in found if each.change != "not-checked"]
         elif (own := self._of(resource, active)) is not None and own.items:
             texts = ["it differed from the previous active node, and no other node is now both online and ready"]
-        for text in abbreviated(texts, _DIFFERENCES_MAX, "more differences"):
+        for text in texts:
             yield FailoverReason("warns", UNREADY_ACTIVE, printable(text), resource, remedy, (active,))
 
     def local_data(self, resource: str, service: str, active: str) -> Iterator[FailoverReason]:
@@ -144,10 +142,6 @@ class NodeComparison:
         if remedy and unmet.kind in ("file", "certificate", "permission"):
             remedy = advise(remedy.instruction, "crm resource copy-files", resource)
         return FailoverReason(effect, printable(unmet.kind), printable(text), resource, remedy)
-
-
-def _texts(differences: Iterable[Difference]) -> list[str]:
-    return abbreviated([printable(each.text) for each in differences], _DIFFERENCES_MAX, "more differences")
 
 
 def _other_uids(here: ResourceFacts, reference: ResourceFacts, active: str) -> Iterator[Unmet]:

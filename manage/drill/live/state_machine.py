@@ -13,7 +13,6 @@ from msgspec import Struct
 
 from crmd.incidents.records import Step
 from crmd.running_drill_record import RETURN_MS, START_EVERY_MS, DrillMark
-from manage.drill.failover_forecast import abbreviated_list
 from manage.status.model import FencingView
 
 SETTLE_MS = 1500
@@ -235,11 +234,11 @@ class DrillStateMachine:
             if now - self._calm_since < SYNC_MS:
                 self._record_step(f"waiting for the replicas to be in sync {when}", now)
                 return False
-            self._record_problem(f"replicas not in sync {when}: {abbreviated_list(sight.unsynced)}", now)
+            self._record_problem(f"replicas not in sync {when}: {', '.join(sight.unsynced)}", now)
         if down:
-            self._record_problem(f"services down {when}: {abbreviated_list(down)}", now)
+            self._record_problem(f"services down {when}: {', '.join(down)}", now)
         if sight.silent:
-            self._record_problem(f"client checks failing {when}: {abbreviated_list(sight.silent)}", now)
+            self._record_problem(f"client checks failing {when}: {', '.join(sight.silent)}", now)
         if not down and not sight.silent:
             self._record_step(f"all services are running {when}", now)
         return True

@@ -34,7 +34,6 @@ from manage.status.acl_filtered import with_membership
 UNDO_JOB = "change.take-back"
 """The action that undoes a job. Its `name` is the job ID."""
 KeepChange = Callable[[RecordedChange], None]
-MISHAPS_MAX = 20
 _WANTED = {
     "resource.start": Wanted.STARTED,
     "resource.restart": Wanted.RESTARTED,
@@ -131,7 +130,8 @@ def _await_verdict(watch: ChangeWatch, job: Job) -> None:
 
     promised = [Goal(Wanted.SERVED, name) for name in job.promised]
     verdict = watch.wait([*_goals(job.order, watch.before), *promised], report)
-    job.mishaps, job.holds = [*verdict.mishaps[:MISHAPS_MAX], *verdict.problems[:MISHAPS_MAX]], bool(verdict.unmet)
+    job.mishaps = [*verdict.mishaps, *verdict.problems]
+    job.holds = bool(verdict.unmet)
     for sentence in () if job.sees_a_part else (*verdict.others, *verdict.failed_monitors, *verdict.unserved):
         job.add_message(sentence)
     job.told += job.mishaps

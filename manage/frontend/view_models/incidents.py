@@ -11,8 +11,6 @@ from manage.status.display_words import OFF
 from manage.status.health_finding import RISK, WRONG
 from pengine.causes.incident_events import Occurrence
 
-INCIDENTS_MAX = 200
-
 
 class Away(Struct, frozen=True):
     """The downtime of one service during an incident."""
@@ -71,7 +69,7 @@ class Record(Struct, frozen=True):
     since: float
     until: float
     incidents: list[IncidentView]
-    """Up to 200 incidents, newest first."""
+    """The incidents, newest first."""
     total: int
     availability: list[Availability]
     """The availability of each service that had an outage."""
@@ -96,7 +94,7 @@ def record(found: Incidents, text: str = "") -> Record:
     every = [incident_view(each, found.until) for each in reversed(found.incidents)]
     fitting = [each for each in every if text.lower() in each.text.lower()]
     figures = [each for each in availability(found, ()) if text.lower() in each.service.lower()]
-    return Record(found.since / 1000, found.until / 1000, fitting[:INCIDENTS_MAX], len(fitting), figures, found.missing)
+    return Record(found.since / 1000, found.until / 1000, fitting, len(fitting), figures, found.missing)
 
 
 def incident_view(incident: Incident, now_ms: int) -> IncidentView:

@@ -6,11 +6,13 @@ import os
 import pytest
 from msgspec.structs import replace
 
+from host.health.failover.comparison import NodeComparison
+from host.health.failover.findings import about_failover
 from host.health.failover.node_facts import Listener, ResourceFacts
 from host.health.service_files import baselines, machine_facts, packages
 from host.health.service_files.items import UP, Examined, Item, Machine, MachineQuestion, State
 from host.health.service_files.setups import Setups
-from manage.status.failover_readiness import CERTAIN, start_risks
+from manage.status.failover_readiness import CERTAIN, ServiceFailover, start_risks
 from tests.unit.host.failover.test_readiness import SITE, assess, facts
 
 TREE = Item("content", "/etc/web")
@@ -99,6 +101,17 @@ def test_only_running_or_accepted_resources_get_a_new_baseline(tmp_path):
     }
     stored = baselines.update(path, {}, replace(question, accepted=["abc"]))
     assert (list(stored.snapshots.values()), stored.accepted["web"]) == ([{}], ["abc"])
+
+
+def test_the_result_has_every_difference_and_only_the_text_is_shortened():
+    machines = {"n1": Machine({f"package tool{number}": "1" for number in range(9)}), "n2": Machine({})}
+    nodes = {"n1": facts(web=USES), "n2": facts(web=ResourceFacts())}
+    comparison = NodeComparison(nodes, Setups({"n1": FILES, "n2": FILES}, machines), shows_output=False)
+    reasons = comparison.differences("web", "site", "n1", "n2", is_running=False, shares_files=False)
+    result = ServiceFailover("site", "blocked", ("n1",), reasons=tuple(replace(one, nodes=("n2",)) for one in reasons))
+    assert [each.text for each in result.reasons] == [f"the package tool{n} is not installed" for n in range(9)]
+    assert about_failover([result])[0].cause.endswith("tool3 is not installed; 5 more reasons")
+    assert next(start_risks([result], [("web", "n2")]))[0].endswith("; 5 more reasons")
 
 
 def test_local_data_is_never_ready_and_refuses_a_move():
