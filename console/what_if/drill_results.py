@@ -9,10 +9,9 @@ from msgspec import Struct
 from cib.document import Document
 from crmd.incidents.last_drill_result import Drilled
 from manage.drill import forecast_output
-from manage.drill.failover_forecast import Forecaster, Loss, abbreviated_list
+from manage.drill.failover_forecast import Forecaster, Loss
 from manage.drill.forecast_inputs import Evidence, with_readings
 from manage.drill.forecast_regressions import key_of
-from manage.status.health_finding import RISK, WELL, WRONG
 
 NICENESS = 10
 
@@ -60,14 +59,6 @@ def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | 
         was = earlier.get(key_of(loss))
         worse = (was.worse_at, was.cause) if was is not None and was.level == loss.level else (0, "")
         rows.append(LossRow(loss.title, loss, tuple(forecast_output.reasons(loss)), *worse))
-    level, sentence = _verdict([each for each in forecast.losses if each.kind != "pair"])
+    level, sentence = forecast_output.verdict(forecast)
     notes = tuple(forecast_output.footnotes(forecast))
     return Losses(level, sentence, forecast.state, now, tuple(rows), notes, nightly.at if nightly is not None else 0)
-
-
-def _verdict(single: list[Loss]) -> tuple[str, str]:
-    if wrong := [each.title for each in single if each.level == WRONG]:
-        return WRONG, f"Not every service would survive the loss of {abbreviated_list(wrong)}"
-    if risks := [each.title for each in single if each.level == RISK]:
-        return RISK, f"Every service should survive any single failure, with warnings for {abbreviated_list(risks)}"
-    return (WELL, "Every service would survive any single failure") if single else (RISK, "No node is online")

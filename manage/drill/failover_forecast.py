@@ -128,9 +128,10 @@ class Loss(Struct, frozen=True):
 
 
 class Forecast(Struct, frozen=True):
-    """The predictions for all failure scenarios, worst first.
+    """The predictions for all failure scenarios, the most useful first.
 
-    Problems caused by a single failure come before those caused by two nodes failing together.
+    Single failures that leave a service down come first. Then come the node failures that cause a failover, the other
+    single failures, and the failures of two nodes together. Within each group, the worst case comes first.
     """
 
     state: str
@@ -745,10 +746,12 @@ def _causes(view: PartView, *, promoted: bool) -> list[Reason]:
     return [view.promotion] if promoted and view.promotion and view.target else view.causes
 
 
-def _rank(loss: Loss) -> tuple[bool, bool, int, int, bool, int]:
+def _rank(loss: Loss) -> tuple[bool, bool, bool, int, int, bool, int]:
+    """Return a scenario's position in the order that `Forecast` describes."""
     longest = max((each.away_ms for each in loss.fates), default=0)
-    level = LEVELS.index(loss.level)
-    return loss.level == WELL, loss.kind == "pair", level, -len(loss.down), loss.kind != "node", -longest
+    is_failover = loss.kind == "node" and bool(loss.fates)
+    group = (loss.kind == "pair", loss.level != WRONG, not is_failover)
+    return *group, LEVELS.index(loss.level), -len(loss.down), loss.kind != "node", -longest
 
 
 def abbreviated_list(names: Iterable[str], most: int = 3) -> str:

@@ -9,7 +9,7 @@ from ipc.text.formatting import align_columns
 from manage.common.durations import human_duration
 from manage.drill.failover_forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
 from manage.replication.replica_sync_state import Sync
-from manage.status.health_finding import SEVERITIES, WELL
+from manage.status.health_finding import RISK, SEVERITIES, WELL, WRONG
 
 HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
 SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")
@@ -84,8 +84,20 @@ def footnotes(forecast: Forecast) -> list[str]:
     return [f"{CERTAIN}; {known}", *forecast.left_out]
 
 
+def verdict(forecast: Forecast) -> tuple[str, str]:
+    """Return the level of the worst single failure, and a sentence that says whether the services would survive."""
+    single = [each for each in forecast.losses if each.kind != "pair"]
+    if wrong := [each.title for each in single if each.level == WRONG]:
+        return WRONG, f"Not every service would survive the loss of {abbreviated_list(wrong)}"
+    if risks := [each.title for each in single if each.level == RISK]:
+        return RISK, f"Every service should survive any single failure, with warnings for {abbreviated_list(risks)}"
+    return (WELL, "Every service would survive any single failure") if single else (RISK, "No node is online")
+
+
 def table(forecast: Forecast) -> Iterator[str]:
-    """Yield a table with one row per failure scenario, each followed by its problems and advice."""
+    """Yield the verdict, and a table with one row per failure scenario, each followed by its problems and advice."""
+    yield f"{verdict(forecast)[1]}."
+    yield ""
     head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in forecast.losses)])
     yield head
     for loss, row in zip(forecast.losses, rows, strict=True):

@@ -274,6 +274,7 @@ class ShellSession(Struct, eq=False):
     def print_message(self, level: str, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
         """Print a message with its level. In a script, errors and warnings include the line number."""
         number = self.line_number if level in ("ERROR", "WARNING") else 0
+        self.out_stream.flush()  # In a shared pipe, the message must not overtake the result that it refers to.
         write_message(self.err_stream, level, text, number, self.display)
         for line in details:
             self.err_stream.write(f"{as_one_message(line)}\n")

@@ -37,6 +37,16 @@ def test_the_advice_of_a_forecast_removes_the_problem(cib, node, problem):
     assert problem not in run(cib, f"cluster drill {node}").out
 
 
+def test_the_report_begins_with_the_verdict_and_the_failover(tmp_path):
+    stage = staged(dummy("a"), nodes=("n1", "n2", "n3"), rules=prefers("a", "n2"))
+    (tmp_path / "cib.xml").write_bytes(document_of(stage).to_bytes())
+    verdict, _, _, *lines = run(tmp_path / "cib.xml", "cluster drill").out.splitlines()
+    assert verdict.startswith("Every service should survive any single failure")
+    titles = [line.partition("  ")[0] for line in lines[: lines.index("")] if not line.startswith(" ")]
+    assert titles[0] == "n2"
+    assert sorted(titles[-3:]) == ["n1 + n2", "n1 + n3", "n2 + n3"]
+
+
 def test_an_accepted_loss_is_shown_but_does_not_fail_the_command(cib):
     (command,) = re.findall(r"run: crm (.*)", run(cib, "cluster drill").err)
     accepted = run(cib, command)
