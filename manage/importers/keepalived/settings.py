@@ -420,9 +420,9 @@ class Settings:
 
     def _read_election(self, instance: Instance, block: Statement, entries: dict[str, Statement]) -> None:
         if "state" in entries:
-            if entries["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
-                if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(entries["state"].words[1:])):
-                    raise entries["state"].error("MASTER or BACKUP")
+            if entries["state"].words[2:]:
+                raise entries["state"].error("MASTER or BACKUP")
+            if entries["state"].value("MASTER or BACKUP") not in ("MASTER", "BACKUP"):
                 self._note(
                     Verdict.SAME, entries["state"].place, "any state other than upper-case MASTER is treated as BACKUP"
                 )

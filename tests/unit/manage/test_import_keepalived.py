@@ -451,6 +451,11 @@ def test_virtual_servers_go_with_their_addresses_and_the_others_run_everywhere()
 SYNC = "vrrp_sync_group all {\n group { web }\n sync_group_tracking_weight\n track_script { check weight 5 }\n}\n"
 
 
+def test_an_unknown_state_means_backup():
+    (_, unknown), (_, backup) = (imported(instance(f"state {word}")) for word in ("PEER", "BACKUP"))
+    assert unknown.document.to_bytes() == backup.document.to_bytes()
+
+
 @pytest.mark.parametrize(
     ("text", "ignored"),
     [
