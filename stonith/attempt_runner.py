@@ -10,7 +10,6 @@ from ipc.time_units import Milliseconds
 from ipc.timers import CancelTimer, SetTimer
 from stonith.agent_call_queue import DeviceRun, DeviceRuns, describe_end
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device
-from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
 from stonith.events import AgentRan, FencerEffect, PowerOffMeasured
 from stonith.fence_race import DeviceSpeed, assumed_power_off_ms
@@ -19,6 +18,7 @@ from stonith.fencing_delays import DeviceUnreachable, FencingDelays
 from stonith.fencing_job import FencingJob, JobStage, SentCommand
 from stonith.fencing_plan import Alternative, DeviceStep, with_separate_off
 from stonith.messages import TIMED_OUT
+from stonith.power_agents import OFF
 
 POWER_ON_PERIOD_MS = 600_000
 """How long after a fencing a failed power-on is repeated. Later, an administrator may be working on the machine."""

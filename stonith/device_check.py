@@ -17,9 +17,7 @@ from stonith.device_registry import DeviceRegistry
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.host_mapping import may_fence
 from stonith.messages import DeviceAnswer
-
-OFF = 2
-"""The exit code with which a fence agent reports that a node is off."""
+from stonith.power_agents import OFF
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,13 +7,13 @@ from ipc.time_units import Milliseconds
 from ipc.timers import SetTimer
 from stonith.agent_call_queue import DeviceRun, DeviceRuns
 from stonith.device import Chance, Device
-from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
 from stonith.events import FencerEffect
 from stonith.fence_race import delay_range_ms
 from stonith.fencing_attempt import FencingAttempt
 from stonith.fencing_job import FencingJob, JobStage, TurnWait
 from stonith.messages import SKIP_DELAYS
+from stonith.power_agents import OFF
 from stonith.power_answers import PowerAnswers
 from stonith.rejoin_wait import REJOIN_MS, DeviceContact, slow_ports_ms
 from stonith.timeline import OWN_SLOT_MS

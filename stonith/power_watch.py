@@ -12,13 +12,13 @@ from stonith.agent_call_queue import DeviceRun, DeviceRuns
 from stonith.bmc_ownership import is_bmc
 from stonith.device import Device
 from stonith.device_bars import DeviceBars, describe_bar, power_source
-from stonith.device_check import OFF
 from stonith.device_registry import DeviceRegistry
 from stonith.events import FencedAlive, FencerEffect, PowerTested, SendFencer, TargetDown
 from stonith.fencing_plan import Alternative, configured_device_sets
 from stonith.history import FencingHistory
 from stonith.host_mapping import may_fence
 from stonith.messages import PowerReading, PowerSource, PowerState, ShareRecords
+from stonith.power_agents import OFF
 from stonith.power_answers import PowerAnswers
 from stonith.power_polls import INTERVAL_MS, PowerPolls
 

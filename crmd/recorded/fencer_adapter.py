@@ -17,6 +17,7 @@ from stonith.device_query import DeviceQuery, Question
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.host_mapping import static_names
 from stonith.messages import NO_DEVICE, TIMED_OUT
+from stonith.power_agents import without_false_off
 
 SELF_FENCING = "fence_watchdog"
 """The agent that represents the nodes' own watchdogs. It is never run, and only lists the nodes that self-fence."""
@@ -134,7 +135,8 @@ class AgentRuns:
         if answer.status is OperationStatus.TIMEOUT:
             errors = f"{errors}\nno answer within {run.timeout_ms / 1000:g} s".lstrip()
         code = answer.exit_code if answer.status is OperationStatus.DONE else None
-        return AgentRan(run.run, code, answer.output, errors, WallSeconds(wall), _CAUSES.get(answer.status, ""))
+        result = AgentRan(run.run, code, answer.output, errors, WallSeconds(wall), _CAUSES.get(answer.status, ""))
+        return without_false_off(run, result)
 
     def lost(self) -> None:
         """Discard all tracked calls after lrmd has died."""

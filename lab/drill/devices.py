@@ -67,7 +67,7 @@ class Devices(Power):
         elif target is None or action == device.command("monitor"):
             answer(0)
         elif action == device.command("status"):
-            answer(0 if target.powered else 2)
+            answer(*((0, "Status: ON") if target.powered else (2, "Status: OFF")))
         elif action == device.command("on"):
             self._switch_on(target, device)
             answer(0)

@@ -206,7 +206,7 @@ class Power:
         if target is None:
             raise _AgentFailed(f"no outlet {name!r}")
         is_on = name not in self.sbd.messages if _address(operation) == DISK else (yield from self._query(target))
-        return 0 if is_on else _STATUS_OFF, ""
+        return (0, "Status: ON") if is_on else (_STATUS_OFF, "Status: OFF")
 
     def _watched(self, call: _Call) -> _Steps:
         """Run a power action, and report its beginning and end to the invariant checks."""

@@ -459,7 +459,7 @@ class _ScriptedPower(Power):
         if machine is None:  # A configured node that is not simulated is treated as off.
             done(*((0, "") if stage.fence_ok else (1, f"no outlet {target!r}")))
         elif action == "status":
-            done(0 if machine.powered else 2, "")
+            done(*((0, "Status: ON") if machine.powered else (2, "Status: OFF")))
         elif action != "on" and not stage.fence_ok:
             stage.invariants.fencing.ended(asking, machine, ok=False)
             if not self.hangs:

@@ -15,6 +15,7 @@ from manage.cib_backend import Backend
 from stonith.device_check import Checkup
 from stonith.device_query import DeviceQuery, Question
 from stonith.events import AgentRan
+from stonith.power_agents import without_false_off
 
 
 def query_devices(backend: Backend, question: Question, name: str, timeout_ms: int = 0) -> DevicesQueried:
@@ -43,7 +44,8 @@ def run_locally(query: DeviceQuery | Checkup) -> None:
         operation = Operation("", agent, order.action, 0, order.timeout_ms, order.parameters, secrets_of=order.device)
         done = run_agent_locally(operation)
         code = done.code if done.status is OperationStatus.DONE else None
-        orders += query.ran(AgentRan(order.run, code, done.out, done.err or done.reason, WallSeconds(0)), _now())
+        result = AgentRan(order.run, code, done.out, done.err or done.reason, WallSeconds(0))
+        orders += query.ran(without_false_off(order, result), _now())
 
 
 def _now() -> Milliseconds:

@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from cib.document import Document
-from crmd.recorded.fencer_adapter import devices_of
+from crmd.recorded.fencer_adapter import AgentRuns, devices_of
+from lrmd.messages import OperationStatus, Ran
+from stonith.events import RunAgent
 from tests.unit.stonith.bench import Bench
 
 DEVICES = b"""<cib><configuration><resources>
@@ -35,3 +37,23 @@ def test_sbd_fences_no_remote_node_even_if_it_has_a_slot(target, is_used) -> Non
     if bench.runs():
         bench.answer(0, "n2\nfar\ndeleted\n")
     assert [each.action for each in bench.runs()] == ["off"] * is_used
+
+
+@pytest.mark.parametrize(
+    ("agent", "output", "errors", "is_off"),
+    [
+        ("fence_ibm_vpc", "", "ERROR: Failed: Cannot open file /etc/key.json", False),
+        ("fence_ibm_vpc", "", "", False),
+        ("fence_own", "", "fence_own: 3: Syntax error: end of file unexpected", False),
+        ("fence_own", "usage: fence_own on|off|status", "", False),
+        ("fence_ipmilan", "Status: OFF\n", "Unable to Get Channel Cipher Suites", True),
+        ("fence_own", "", "", True),
+        ("fence_own", "", "n2 has no power", True),
+    ],
+)
+def test_an_error_of_the_agent_does_not_confirm_that_a_node_is_off(agent, output, errors, is_off):
+    runs = AgentRuns()
+    runs.begin(1, RunAgent(7, "power", agent, "status", {}, 1000))
+    result = runs.ran(Ran(1, 2, OperationStatus.DONE, output, errors, 0), 0)
+    assert result.exit_code == (2 if is_off else None)
+    assert errors in result.errors
