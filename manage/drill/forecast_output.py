@@ -96,7 +96,8 @@ def verdict(forecast: Forecast) -> tuple[str, str]:
 
 def table(forecast: Forecast) -> Iterator[str]:
     """Yield the verdict, and a table with one row per failure scenario, each followed by its problems and advice."""
-    yield f"{verdict(forecast)[1]}."
+    omitted = f" Not simulated, because down or not monitored: {abbreviated_list(forecast.omitted)}."
+    yield f"{verdict(forecast)[1]}.{omitted if forecast.omitted else ''}"
     yield ""
     head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in forecast.losses)])
     yield head
