@@ -16,23 +16,14 @@ from setuptools.command.build_py import build_py
 from distutils.command.build_scripts import build_scripts  # isort: skip - provided by setuptools
 
 sys.path.insert(0, str(Path(__file__).parent))
-from host.commands import COMMANDS, WARM_TOOLS
 from ipc.version import BUILD
+from manage.installation.commands import COMMANDS, WARM_TOOLS
 
 SCRIPT, SHELL, C = "crmsh/warm/pacekeeper", "crmsh/warm/launcher.sh", "crmsh/warm/launcher.c"
-SIMULATOR_DRIVERS = (
-    "__main__", "campaign", "concurrent_clients", "coverage", "fault_counter", "fault_storm", "large_cluster",
-    "linearizability", "many_remotes", "runner", "scripted_cluster", "scripted_messaging",
-)  # fmt: skip
-"""The modules of `lab.simulator` that only tests use. pyproject.toml can exclude only whole packages."""
 
 
 class Modules(build_py):
     """Copies the packages and writes the build identifier into `ipc.version`."""
-
-    def find_package_modules(self, package: str, package_dir: str) -> list[tuple[str, str, str]]:
-        omitted = SIMULATOR_DRIVERS if package.startswith("lab.simulator") else ()
-        return [found for found in super().find_package_modules(package, package_dir) if found[1] not in omitted]
 
     def run(self) -> None:
         if self.editable_mode:

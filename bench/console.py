@@ -38,16 +38,16 @@ from console.web.local_login import ENTER, LocalAuthenticator
 from console.web.security_middleware import RequestGuard
 from crmd.messages import AskOutline, Outline
 from crmd.serving.cluster_summary import outline
-from host.health import assessment
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.frontend.cib_source import ConnectionStatus, LoadedCib, Outlined
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.overview import overview
-from manage.status.controller_status import ControllerStatus
-from manage.status.incremental_cluster_state import IncrementalState
-from manage.status.recent_events import RecentEvents
+from manage.health import assessment
+from manage.state.status.controller_status import ControllerStatus
+from manage.state.status.incremental_cluster_state import IncrementalState
+from manage.state.status.recent_events import RecentEvents
 from pengine.explain.availability_types import Service
 from pengine.explain.service_availability import services
 from pengine.gc_pause import paused_gc

@@ -27,7 +27,6 @@ from console.web.application import application
 from console.web.local_login import ENTER, LocalAuthenticator
 from console.web.security_middleware import RequestGuard
 from crmd.client import Client
-from host.health import assessment
 from manage.cib_backend import Backend
 from manage.frontend.actions.catalogue import kind_of
 from manage.frontend.actions.definitions import Order
@@ -36,6 +35,7 @@ from manage.frontend.actions.job_records import Job
 from manage.frontend.actions.preview import preview
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread
+from manage.health import assessment
 
 _HOST = "127.0.0.1:7630"
 _ROUTES = ("cluster", "health", "services", "resources", "nodes", "plans")

@@ -35,7 +35,7 @@ from ipc.system import syscalls
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
 from lab.probe import boottime_ms
-from lab.simulator.large_cluster import DEADTIME_MS, EVENT_US, begin_and_lose_one
+from tests.drivers.simulator.large_cluster import DEADTIME_MS, EVENT_US, begin_and_lose_one
 
 TOGETHER_MAX = 64
 LIMIT_MS = 90_000

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import PREFIX, CommandFailed, Node
-from lab.postgresql.clients import HBA_RULE, UNAVAILABLE, Clients
+from tests.drivers.postgresql.clients import HBA_RULE, UNAVAILABLE, Clients
 
 PATRONI_PORT, ETCD_PORT = 8008, 2379
 

@@ -19,10 +19,10 @@ from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, rati
 from heartbeat.config.initial_timeouts import PATIENT
 from lab.namespaces.lab import Lab, boottime
 from lab.namespaces.node import LabError
-from lab.postgresql.clients import SYNCHRONOUS
-from lab.postgresql.cluster import Database, cluster, missing
-from lab.testbed.bmcs import LOGIN, simulated_bmcs
-from lab.testbed.bmcs import missing as missing_bmcs
+from tests.drivers.postgresql.clients import SYNCHRONOUS
+from tests.drivers.postgresql.cluster import Database, cluster, missing
+from tests.drivers.testbed.bmcs import LOGIN, simulated_bmcs
+from tests.drivers.testbed.bmcs import missing as missing_bmcs
 
 NODES = ("node1", "node2", "node3")
 PAUSE_S = 0.02

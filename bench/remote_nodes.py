@@ -40,7 +40,7 @@ from lab.namespaces.lab import NETWORK, Lab, available
 from lab.namespaces.node import INTERFACE, LabError
 from lab.probe import boottime_ms
 from lab.status_recorder import placements
-from lab.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.remote_nodes import add_machine
 
 MEMBERS = ("node1", "node2", "node3")
 CONNECTION = 'class="ocf" provider="pacemaker" type="remote"'

@@ -20,7 +20,7 @@ from bench.reporting import cell, clean_up_on_sigterm, machine, print_line, rati
 from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.initial_timeouts import PATIENT
 from lab.namespaces.node import COMMANDS, LabError
-from lab.testbed.sbd_pair import SbdPair, sbd_pair, unavailable
+from tests.drivers.testbed.sbd_pair import SbdPair, sbd_pair, unavailable
 
 
 class Result(msgspec.Struct, frozen=True):

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from crmsh.levels.framework.command_framework import Level, level_below
 from crmsh.levels.root import LEVEL
-from host.commands import COMMANDS
+from manage.installation.commands import COMMANDS
 
 _ARGUMENTS_BY_LEVEL: dict[str, dict[str, str | tuple[str, ...]]] = {
     "crm": {"status": ("", "full", "json"), "verify": "", "explain": "r1"},

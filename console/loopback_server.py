@@ -12,11 +12,11 @@ from console.web.application import application
 from console.web.local_login import ENTER, LocalAuthenticator
 from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
-from host.health import assessment
 from manage.frontend.cib_source import open_origin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.health_findings import health
+from manage.health import assessment
 
 ADDRESS = "127.0.0.1"
 _CONNECTIONS_MAX = 64

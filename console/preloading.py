@@ -11,7 +11,7 @@ from importlib import import_module
 
 from cib import schema
 from ipc.lazy_import import import_deferred_modules
-from manage.language.parse import parse_line
+from manage.configuration.language.parse import parse_line
 from manage.wizards import definition
 from ocf import PROVIDERS
 

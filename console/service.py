@@ -30,9 +30,9 @@ from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
 from console.web.url_prefix import UrlPrefixMiddleware
 from crmd.remote_access.login_limits import block_of
-from host.install.permission_check import first_unreadable
 from ipc.log.record import Note, render
 from manage.frontend.page_render_thread import PageThread
+from manage.installation.system.permission_check import first_unreadable
 
 
 async def serve(handed: InheritedDescriptors, how: WebSettings) -> None:

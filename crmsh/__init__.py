@@ -1,4 +1,4 @@
-"""The crm shell and the command-line tools. They parse arguments and print; `manage` and `host` do the work.
+"""The crm shell and the command-line tools. They parse arguments and print; `manage` does the work.
 
 - `crmsh.invocation`: a command's arguments, environment, standard streams and preferences.
 - `tools`: one module for each command-line tool.

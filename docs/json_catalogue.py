@@ -43,21 +43,21 @@ from crmsh.levels.setup import console_service, remote_administration, unattende
 from crmsh.levels.stack import corosync, corosync_link, timing_documents
 from crmsh.shell import history_filters, history_incidents, history_log, history_transition
 from crmsh.tools.crm_resource_operations import OperationHistory
-from host.access.remote_users import NewToken
-from host.health.upgrade.on_nodes import UpgradeFindings
-from host.rolling_restart.control import Progress
-from host.setup.machine_state import MachineSetup, SetupResult
-from manage.actions.fence_device_checks import FencingTest
-from manage.agents.metadata import AgentMetadata
-from manage.configuration.as_json import ConfigurationObjects
+from manage.access.remote_users import NewToken
+from manage.configuration.editing.as_json import ConfigurationObjects
 from manage.drill.failover_forecast import Forecast, Loss
 from manage.drill.live import report as live_drill
-from manage.simulation.json_output import Prediction
-from manage.simulation.placement_explanation import ExplainedPlacement
-from manage.status.conditions import Answer
-from manage.status.failures import Failures
-from manage.status.json_html_output import Status
-from manage.status.model import TicketView
+from manage.fencing.devices.fence_device_checks import FencingTest
+from manage.installation.upgrade_check.on_nodes import UpgradeFindings
+from manage.nodes.rolling_restart.control import Progress
+from manage.nodes.setup.machine_state import MachineSetup, SetupResult
+from manage.resources.agents.metadata import AgentMetadata
+from manage.state.simulation.json_output import Prediction
+from manage.state.simulation.placement_explanation import ExplainedPlacement
+from manage.state.status.conditions import Answer
+from manage.state.status.failures import Failures
+from manage.state.status.json_html_output import Status
+from manage.state.status.model import TicketView
 from manage.wizards.descriptions import WizardDetails, WizardList
 
 _DOCUMENTS: tuple[tuple[str, type[Struct], str], ...] = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby
 
-from manage.status.health_codes import MEANINGS
+from manage.health.findings.health_codes import MEANINGS
 
 
 def page() -> Iterator[str]:

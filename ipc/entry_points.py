@@ -2,7 +2,7 @@
 
 Starting a process is a dependency that the import contracts cannot see, so every such module is listed here. Unit files
 and running nodes of release 1.2 use these names too, so the names must keep working. Installed commands are
-listed in `host.commands`, and agents in `ocf`.
+listed in `manage.installation.commands`, and agents in `ocf`.
 """
 
 # Daemons. The supervisor starts its children by their `ipc.supervision.ProcessName`.

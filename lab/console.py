@@ -7,10 +7,10 @@ import sys
 from collections.abc import Callable, Iterable
 from importlib.util import find_spec
 
-from host.install.installed_paths import console_install_command
 from ipc.system.programs import run_program
 from ipc.system.waiting import wait_for
 from lab.namespaces.node import LabError, Node
+from manage.installation.system.installed_paths import console_install_command
 
 PORT = 7630
 OPENING = ("crm", "console", "open")

@@ -18,12 +18,12 @@ from importlib.metadata import Distribution, PackageNotFoundError, distribution
 from pathlib import Path
 from py_compile import PycInvalidationMode
 
-from host.commands import COMMANDS, WARM_TOOLS
-from host.install import cib_schemas, man_pages
-from host.install.installed_paths import OWN_GRAMMARS, SHARED
-from host.install.system_files import mode_of, settings, units
 from ipc.system.linux_distribution import Family
 from ipc.system.programs import ProgramError, run_program
+from manage.installation.commands import COMMANDS, WARM_TOOLS
+from manage.installation.system import cib_schemas, man_pages
+from manage.installation.system.installed_paths import OWN_GRAMMARS, SHARED
+from manage.installation.system.system_files import mode_of, settings, units
 
 NAME = "pacekeeper"
 HOME = Path("/usr/lib/pacekeeper")

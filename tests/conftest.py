@@ -13,7 +13,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from cib.tree.xml import serialise
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests import cpu_time, results, selection
 from tests.run import HANGS, TEST_HANGS_S
 from tests.seeds import BULK

@@ -15,7 +15,7 @@ import pytest
 from lxml import etree
 
 from cib.values.scalars import compare_versions
-from host.adoption.option_names import use_option_names_of
+from manage.importers.pacemaker_and_heartbeat.option_names import use_option_names_of
 from tests.roots import images
 
 ROOT_VARIABLE = "PACEKEEPER_PACEMAKER_ROOT"

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 import xdist
 
-from lab.testbed.systemd_node import own_cgroup
 from tests import cpu_time, results
+from tests.drivers.testbed.systemd_node import own_cgroup
 
 BUSY_MAX = 0.9
 """A further group starts only while less than this share of the CPU time is in use."""

@@ -32,7 +32,7 @@ SLOW = (
     "unit/crmsh/cluster/test_sbd.py", "unit/crmsh/framework/test_shell_completion.py",
     "unit/crmsh/tools/test_tool_server.py", "unit/crmsh/tools/test_tool_server_isolation.py",
     "unit/heartbeat/test_command.py", "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py",
-    "unit/heartbeat/test_two_nodes.py", "unit/host/joining/test_listener.py", "unit/host/test_command_links.py",
+    "unit/heartbeat/test_two_nodes.py", "unit/manage/joining/test_listener.py", "unit/manage/test_command_links.py",
     "unit/lrmd/test_legacy_stonith_plugins.py", "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_faults.py",
     "unit/options/test_effects.py", "unit/pengine/test_scaling.py", "unit/test_installation.py",
     "unit/test_import_cycles.py", "wire",
@@ -55,11 +55,11 @@ MEDIUM = (
     "unit/crmsh/framework/test_help_texts.py",
     "unit/crmsh/configuration/test_inherited_values.py", "unit/crmsh/tools/test_report.py",
     "unit/crmsh/tools/test_tool_framework.py", "unit/crmsh/configuration/test_wizards.py",
-    "unit/heartbeat/test_emergency_stop.py", "unit/host/test_package_scripts.py", "unit/lrmd/test_agent_processes.py",
+    "unit/heartbeat/test_emergency_stop.py", "unit/manage/test_package_scripts.py", "unit/lrmd/test_agent_processes.py",
     "unit/lrmd/test_error_lines.py", "unit/manage/test_import_cman.py", "unit/manage/test_import_keepalived.py",
     "unit/manage/test_log_variants.py", "unit/ocf/test_agent.py", "unit/test_administration_pages.py",
     "unit/test_entry_points.py", "unit/test_manual_advanced_examples.py",
-    "unit/host/procedures/", "unit/host/test_upgrade_check.py",
+    "unit/manage/procedures/", "unit/manage/test_upgrade_check.py",
     "unit/stonith/test_fencer_properties.py", "unit/crmd/daemon/test_controller.py", "unit/crmd/transitions/",
 )  # fmt: skip
 """Tests that `--quick` omits to stay under two minutes. `./run test` runs them in its slow stage."""

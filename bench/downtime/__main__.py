@@ -54,8 +54,8 @@ from bench.downtime.results import ClusterResults, recovery_table, tolerance_tab
 from bench.downtime.rows import ROWS, Cluster, Row, cluster_of, faults_by_cluster
 from bench.reporting import clean_up_on_sigterm, machine, print_line
 from lab.namespaces.node import LabError, Node
-from lab.testbed import bmcs
-from lab.testbed.systemd_node import unavailable
+from tests.drivers.testbed import bmcs
+from tests.drivers.testbed.systemd_node import unavailable
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
 from tests.roots import images

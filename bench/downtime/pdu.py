@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 
 from lab.namespaces.fencing import PowerSwitch
 from lab.namespaces.lab import Lab, boottime
-from lab.testbed.bmcs import Bmc, PowerCommand
+from tests.drivers.testbed.bmcs import Bmc, PowerCommand
 
 _SOCKET = "pdu"
 PARAMETERS = f"socket=/lab/{_SOCKET} power_timeout=20"

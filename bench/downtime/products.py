@@ -9,7 +9,7 @@ from typing import NamedTuple
 from bench.downtime import pdu
 from bench.service import ADDRESS
 from lab.namespaces.lab import boottime
-from lab.testbed.bmcs import LOGIN, Bmc
+from tests.drivers.testbed.bmcs import LOGIN, Bmc
 from tests.lab.debian_site import Site
 from tests.lab.plain_site import join_line
 

@@ -12,7 +12,10 @@ from cib.tree.xml import MalformedXml
 from crmd.client_errors import ClientError
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.agents.metadata import (
+from manage.cib_backend import Backend
+from manage.configuration.language.agent_names import agent_text, find_agent
+from manage.configuration.language.parsed_objects import AgentSpec
+from manage.resources.agents.metadata import (
     AgentMetadata,
     AgentParameter,
     agent_types,
@@ -21,9 +24,6 @@ from manage.agents.metadata import (
     read_metadata,
     standards,
 )
-from manage.cib_backend import Backend
-from manage.language.agent_names import agent_text, find_agent
-from manage.language.parsed_objects import AgentSpec
 
 FRESH_S = 600.0
 """The lifetime of cached metadata. Agents can be installed or replaced while the console runs."""

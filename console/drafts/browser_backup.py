@@ -12,10 +12,10 @@ from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
 from console.drafts.store import Drafts
 from console.drafts.text_editing import lines_of, replace_from_text
 from ipc.tool_error import Failure
-from manage.configuration.masked_secrets import owner_of
-from manage.configuration.object_sort_order import as_loaded
-from manage.configuration.sections import configuration_in
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.masked_secrets import owner_of
+from manage.configuration.editing.object_sort_order import as_loaded
+from manage.configuration.editing.sections import configuration_in
+from manage.configuration.editing.working_copy import WorkingCopy
 
 
 class BrowserCopy(Struct, frozen=True):

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, clone, to_line
-from manage.configuration.comments import comment_lines
-from manage.configuration.load_objects import replace_objects
-from manage.configuration.show import in_its_section
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parsed_objects import ConfigurationObject, RawXml
-from manage.language.xml_conversion import read
-from manage.language.xml_reading import NotExpressible
+from manage.configuration.editing.comments import comment_lines
+from manage.configuration.editing.load_objects import replace_objects
+from manage.configuration.editing.show import in_its_section
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import ConfigurationObject, RawXml
+from manage.configuration.language.xml_conversion import read
+from manage.configuration.language.xml_reading import NotExpressible
 
 
 def remove(copy: WorkingCopy, name: str) -> None:

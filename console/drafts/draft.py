@@ -21,10 +21,17 @@ from cib.tree.elements import Tree
 from cib.tree.xml import Element, clone, parse_xml, serialise
 from ipc.tool_error import INVALID_CHARACTER_MESSAGE, is_invalid_character_error
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.changed_objects import touched_names
-from manage.configuration.merge_documents import Key, MergeConflict, canonical_xml, merged, put_object, top_objects
-from manage.configuration.sections import configuration_in
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.changed_objects import touched_names
+from manage.configuration.editing.merge_documents import (
+    Key,
+    MergeConflict,
+    canonical_xml,
+    merged,
+    put_object,
+    top_objects,
+)
+from manage.configuration.editing.sections import configuration_in
+from manage.configuration.editing.working_copy import WorkingCopy
 
 STEPS_MAX = 100
 SAID_MAX = 100

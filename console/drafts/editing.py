@@ -28,11 +28,11 @@ from console.drafts.text_editing import (
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.configuration.comments import comment_lines
-from manage.configuration.load_objects import replace_objects
-from manage.configuration.sections import kind_of, object_id
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parsed_objects import (
+from manage.configuration.editing.comments import comment_lines
+from manage.configuration.editing.load_objects import replace_objects
+from manage.configuration.editing.sections import kind_of, object_id
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import (
     AttributeSet,
     Colocation,
     ConfigurationObject,
@@ -43,7 +43,7 @@ from manage.language.parsed_objects import (
     Properties,
     RawXml,
 )
-from manage.language.xml_conversion import write
+from manage.configuration.language.xml_conversion import write
 
 SETS = ("property", "rsc_defaults", "op_defaults")
 NEW_KINDS = ("primitive", "group", "clone", "location", "colocation", "order", *SETS, "text", "all")

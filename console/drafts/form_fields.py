@@ -10,7 +10,7 @@ from cib.catalogue.option_definition import Setting
 from cib.catalogue.value_checks import problem
 from ipc.access.secret_masking import MASK, is_secret, shown
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.language.parsed_objects import AttributeSet, Pair
+from manage.configuration.language.parsed_objects import AttributeSet, Pair
 
 NEW = "+"
 """The separator in the field names for custom attributes, as in `params+0.name` and `params+0.value`."""

@@ -23,9 +23,8 @@ from console.drafts.form_fields import (
 )
 from console.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
 from ipc.access.secret_masking import shown
-from manage.agents.metadata import AgentMetadata
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parsed_objects import (
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import (
     AgentSpec,
     AttributeSet,
     Colocation,
@@ -37,8 +36,9 @@ from manage.language.parsed_objects import (
     Primitive,
     Properties,
 )
-from manage.language.xml_conversion import read
-from manage.language.xml_reading import NotExpressible
+from manage.configuration.language.xml_conversion import read
+from manage.configuration.language.xml_reading import NotExpressible
+from manage.resources.agents.metadata import AgentMetadata
 
 MetadataLookup = Callable[[AgentSpec], AgentMetadata | None]
 """A function that returns an agent's metadata."""

@@ -13,9 +13,16 @@ from cib.values.scalars import interval_ms_or
 from console.drafts.agent_metadata import settings_of
 from console.drafts.form_fields import Field, FieldGroup, field_of, given_values, set_part, with_values
 from ipc.agent_classes import WITH_PARAMETERS
-from manage.agents.metadata import AgentMetadata
-from manage.configuration.agents_check import CLUSTER_SUPPLIED_PARAMETERS
-from manage.language.parsed_objects import AgentSpec, AttributeSet, Container, Operation, Operations, Primitive
+from manage.configuration.checks.agents_check import CLUSTER_SUPPLIED_PARAMETERS
+from manage.configuration.language.parsed_objects import (
+    AgentSpec,
+    AttributeSet,
+    Container,
+    Operation,
+    Operations,
+    Primitive,
+)
+from manage.resources.agents.metadata import AgentMetadata
 
 _OPERATION = {setting.name: setting for setting in OPERATION_ATTRIBUTES}
 _SHOWN = ("interval", "timeout", "on-fail", "role")

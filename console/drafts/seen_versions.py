@@ -7,7 +7,7 @@ import secrets
 import zlib
 
 from cib.tree.xml import Element, parse_xml, serialise
-from manage.configuration.sections import configuration_in
+from manage.configuration.editing.sections import configuration_in
 
 VERSIONS_MAX = 100
 BYTES_MAX = 8 << 20

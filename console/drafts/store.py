@@ -11,10 +11,10 @@ from console.drafts.agent_metadata import KnownAgents
 from console.drafts.draft import Draft, DraftStage, Submission, copy_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.change.operation import ChangeRejected, make_change
 from manage.cib_backend import Backend
-from manage.configuration.merge_documents import Conflict
-from manage.configuration.precommit_checks import CheckPolicy
+from manage.configuration.change.operation import ChangeRejected, make_change
+from manage.configuration.checks.precommit_checks import CheckPolicy
+from manage.configuration.editing.merge_documents import Conflict
 from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.job_dialogue import JobDialogue

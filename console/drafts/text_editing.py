@@ -9,13 +9,13 @@ from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.configuration.load_files import parse_text
-from manage.configuration.load_objects import load_objects, replace_objects
-from manage.configuration.object_sort_order import as_loaded
-from manage.configuration.sections import objects_in
-from manage.configuration.show import in_its_section, select, text_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parsed_objects import RawXml
+from manage.configuration.editing.load_files import parse_text
+from manage.configuration.editing.load_objects import load_objects, replace_objects
+from manage.configuration.editing.object_sort_order import as_loaded
+from manage.configuration.editing.sections import objects_in
+from manage.configuration.editing.show import in_its_section, select, text_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import RawXml
 
 SOURCE = "text"
 """The source name in syntax errors, as in `text:3`."""

@@ -13,14 +13,14 @@ from cib.tree.xml import descendants
 from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.fence_device_setup import DeviceArguments, devices, lines, questions, require_separate_bmcs
-from manage.actions.new_secrets import extract_secrets
-from manage.agents.metadata import AgentMetadata
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.load_objects import load_objects
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
-from manage.status.fencing_limits import SetupAdvice, setup_advice
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
+from manage.fencing.devices.fence_device_setup import DeviceArguments, devices, lines, questions, require_separate_bmcs
+from manage.health.findings.fencing_limits import SetupAdvice, setup_advice
+from manage.resources.agents.metadata import AgentMetadata
+from manage.resources.secrets.new_secrets import extract_secrets
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill, is_wanted, value_problem
 from manage.wizards.autodetect import with_detected_values

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from typing import cast
 
-from manage.history.log_file_handle import StoredFile
+from manage.state.history.log_file_handle import StoredFile
 
 VALUES_MAX = 5000
 LARGE_MAX = 4

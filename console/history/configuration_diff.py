@@ -23,12 +23,12 @@ from console.history.node_history_files import Missing, NodeArchive
 from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.undo import changed_secrets
-from manage.configuration.archived_versions import is_version
-from manage.configuration.recorded_changes import change_at, commits_of_change
+from manage.configuration.editing.text_diff import configuration_differences
+from manage.configuration.versions.archived_versions import is_version
+from manage.configuration.versions.recorded_changes import change_at, commits_of_change
+from manage.configuration.versions.undo import changed_secrets
 from manage.frontend.actions.catalogue import Order
-from manage.history.log_file_handle import StoredFile
-from manage.text_diff import configuration_differences
+from manage.state.history.log_file_handle import StoredFile
 
 _WHOLE = 1_000_000
 """A diff context large enough to include every line."""

@@ -16,15 +16,15 @@ from ipc import exit_codes
 from ipc.change_intent import Intent, common_intent
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.history.cib_versions import (
+from manage.state.history.cib_versions import (
     ArchivedVersion,
     archived_versions_in,
     changes_between,
     configuration_in,
     read_cib_header,
 )
-from manage.history.log_file_handle import StoredFile
-from manage.status.config_change_summary import labels_that_may_undo
+from manage.state.history.log_file_handle import StoredFile
+from manage.state.status.config_change_summary import labels_that_may_undo
 
 READ_BYTES_MAX = 8 << 20
 """The amount of uncached data compared per request, starting with the newest versions."""

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from console.history.node_history_files import Missing, NodeArchive
 from console.history.node_log import read_entries
-from manage.history.log_filters import is_notable
-from manage.report.secret_masking import Masking
+from manage.state.history.log_filters import is_notable
+from manage.support_report.secret_masking import Masking
 
 LINES_MAX = 1000
 

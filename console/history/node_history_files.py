@@ -23,12 +23,12 @@ from cib.store import RECORD
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.error_conversion import file_errors_as_failure
-from manage.history.cib_versions import read_document
-from manage.history.log_file_handle import StoredFile, stored_file_at
-from manage.history.log_files import with_rotated
-from manage.history.log_locations import VERSIONS, HistorySource, NodeLogs
-from manage.history.newest_log_entries import last_written
-from manage.history.scheduler_inputs import NAME_OF_INPUT, execution_time
+from manage.state.history.cib_versions import read_document
+from manage.state.history.log_file_handle import StoredFile, stored_file_at
+from manage.state.history.log_files import with_rotated
+from manage.state.history.log_locations import VERSIONS, HistorySource, NodeLogs
+from manage.state.history.newest_log_entries import last_written
+from manage.state.history.scheduler_inputs import NAME_OF_INPUT, execution_time
 from pengine.local_timezone import process_zone
 
 Read = Callable[[str, str], Awaitable[int]]

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.history.newest_log_entries import WINDOW_BYTES, Window, read_window
+from manage.state.history.newest_log_entries import WINDOW_BYTES, Window, read_window
 
 
 def read_entries(

@@ -7,14 +7,14 @@ from cib.document import Document
 from cib.errors import CibError
 from console.history.cache import FileCache, stamp
 from console.history.node_history_files import NodeArchive
-from host.health import assessment
 from ipc.tool_error import Failure
 from manage.common.compression import plain_name
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.history.cib_versions import read_document
-from manage.history.log_file_handle import StoredFile
-from manage.history.scheduler_inputs import execution_time
+from manage.health import assessment
+from manage.state.history.cib_versions import read_document
+from manage.state.history.log_file_handle import StoredFile
+from manage.state.history.scheduler_inputs import execution_time
 
 READ_ONLY = "past states are read-only"
 PLANS_MAX = 4

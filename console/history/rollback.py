@@ -13,7 +13,10 @@ from console.history.configuration_versions import Version
 from ipc import exit_codes
 from ipc.change_intent import Intent
 from ipc.tool_error import Failure
-from manage.actions.undo import (
+from manage.cib_backend import Backend
+from manage.configuration.checks.precommit_checks import CheckPolicy
+from manage.configuration.versions.recorded_changes import RecordedChange
+from manage.configuration.versions.undo import (
     NothingToUndo,
     ReportingProgress,
     conflicting_names,
@@ -21,9 +24,6 @@ from manage.actions.undo import (
     undo_conflicts,
     with_current_secrets,
 )
-from manage.cib_backend import Backend
-from manage.configuration.precommit_checks import CheckPolicy
-from manage.configuration.recorded_changes import RecordedChange
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
 
 UNDO_VERSION, ROLL_BACK = "version.take-back", "version.go-back"

@@ -17,12 +17,12 @@ from console.history.node_log import read_entries
 from console.history.past_cluster_states import plan_summary
 from ipc.tool_error import Failure
 from manage.common.compression import plain_name
-from manage.history.log_entry import LogEntry
-from manage.history.newest_log_entries import Window, entries_after
-from manage.history.timeline import Happening, Kind
-from manage.history.timeline import merge_timelines as joined
-from manage.history.timeline_builder import build_timeline
-from manage.report.secret_masking import Masking
+from manage.state.history.log_entry import LogEntry
+from manage.state.history.newest_log_entries import Window, entries_after
+from manage.state.history.timeline import Happening, Kind
+from manage.state.history.timeline import merge_timelines as joined
+from manage.state.history.timeline_builder import build_timeline
+from manage.support_report.secret_masking import Masking
 
 AFTER_S = 600.0
 """How far past the time range the log is searched for the end of a transition."""

@@ -16,10 +16,10 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.compression import plain_name
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.history.cib_versions import changes_between, configuration_in, read_document
-from manage.history.log_file_handle import StoredFile
-from manage.history.timeline import Happening, Kind
-from manage.simulation.transition_steps import plan
+from manage.state.history.cib_versions import changes_between, configuration_in, read_document
+from manage.state.history.log_file_handle import StoredFile
+from manage.state.history.timeline import Happening, Kind
+from manage.state.simulation.transition_steps import plan
 
 _AROUND_S = 30
 """How far before and after a scheduler input the log is searched for its transition."""

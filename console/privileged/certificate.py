@@ -14,8 +14,8 @@ from cib.tree.xml import parse_xml
 from crmd.remote_access.credential_files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
 from ipc.files.atomic_write import replace_file
 from ipc.files.permissions import confine, make_directory
-from manage.certificates import InvalidCertificate, issue_for_browsers, make_ca, names_in
-from manage.configuration.virtual_ip_check import virtual_ips
+from manage.access.certificates import InvalidCertificate, issue_for_browsers, make_ca, names_in
+from manage.configuration.checks.virtual_ip_check import virtual_ips
 
 OWN = "console.pem"
 """The administrator's key and certificate chain, next to ha.cf. This file takes precedence."""

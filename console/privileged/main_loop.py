@@ -39,7 +39,7 @@ from ipc.log.record import Note, render
 from ipc.module_command import module_command
 from ipc.system import syscalls
 from ipc.transport.unix_sockets import Listener
-from manage.certificates import InvalidCertificate, fingerprint, names_and_expiry
+from manage.access.certificates import InvalidCertificate, fingerprint, names_and_expiry
 
 PRUNE_INTERVAL_S = 2.0
 """The interval between checks for connections whose session has ended."""

@@ -22,7 +22,7 @@ from ipc.files.descriptors import closing_descriptor
 from ipc.files.node_directories import NodeDirectories
 from ipc.system import syscalls
 from ipc.system.programs import ProgramError, run_program
-from manage.history.log_locations import INPUTS, log_of
+from manage.state.history.log_locations import INPUTS, log_of
 
 LIST = "list"
 """The pseudo-kind that lists the files of another kind."""

@@ -47,9 +47,9 @@ from manage.common.crm_syntax_errors import LanguageError
 
 if TYPE_CHECKING:
     from console.privileged import wizard_preparation
-    from manage.actions import secrets
+    from manage.resources.secrets import secrets
 else:
-    secrets = on_demand("manage.actions.secrets")
+    secrets = on_demand("manage.resources.secrets.secrets")
     wizard_preparation = on_demand("console.privileged.wizard_preparation")
 
 Question = Check | Switch | LogOut | Connect | Read | AskRegister | End | PrepareWizard

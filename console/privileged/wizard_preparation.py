@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from console.privileged.messages import FENCING
-from manage.actions.edit_configuration import read_copy
-from manage.actions.new_secrets import store_secrets
-from manage.actions.secrets import Secret
 from manage.cib_backend import LiveBackend
+from manage.configuration.change.edit_configuration import read_copy
+from manage.resources.secrets.new_secrets import store_secrets
+from manage.resources.secrets.secrets import Secret
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import fill
 from manage.wizards.autodetect import with_detected_values

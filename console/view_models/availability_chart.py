@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from crmd.incidents.records import Incident
-from manage.history.incidents import Availability, Incidents, availability
+from manage.state.history.incidents import Availability, Incidents, availability
 
 INTERVALS = 60
 SERVICES_MAX = 20

@@ -5,11 +5,11 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.tree.xml import Element
-from manage.actions.move_constraints import leftovers
-from manage.configuration.resource_references import constraints_of
-from manage.configuration.sections import kind_of
-from manage.configuration.show import formatter_for
+from manage.configuration.editing.resource_references import constraints_of
+from manage.configuration.editing.sections import kind_of
+from manage.configuration.editing.show import formatter_for
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.resources.operations.move_constraints import leftovers
 
 ROWS_MAX = 500
 _NAMING = ("first", "then", "rsc", "with-rsc")

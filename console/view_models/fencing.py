@@ -9,15 +9,15 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from crmd.recorded.fencer_adapter import bmc_faults, devices_of
-from manage.configuration.fencing_check import fencing_device_sets
+from manage.configuration.checks.fencing_check import fencing_device_sets
 from manage.frontend.actions.definitions import Order
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, choices
 from manage.frontend.view_models.health_findings import Trouble, problems_of
 from manage.frontend.view_models.nodes import outline_has_node_states
 from manage.frontend.view_models.resources import ResourceStates, Row, unloaded_row
-from manage.status.fencing_limits import PowerOffTime, power_off_times
-from manage.status.model import ClusterStatus, FencingView, NodeView
+from manage.health.findings.fencing_limits import PowerOffTime, power_off_times
+from manage.state.status.model import ClusterStatus, FencingView, NodeView
 from stonith.device import Device, is_same_node
 from stonith.events import DevicesChanged
 from stonith.host_mapping import static_names

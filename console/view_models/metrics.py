@@ -18,17 +18,17 @@ from cib.tree.location_constraints import node_locations
 from cib.values.scalars import INFINITY, score_or
 from crmd.messages import Disks
 from heartbeat.messages import Status
-from host.health.link_status import rings, votes_needed
 from ipc.transport.safe_decoding import from_json
 from manage.frontend.cib_source import ConnectionStatus
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.replication.sync_states import Sync
-from manage.status.failover_readiness import FAILOVER_STATES
-from manage.status.fencing_attempts import failed_attempts
-from manage.status.health_check_results import RESULTS, check_results
-from manage.status.health_finding import WELL
-from manage.status.model import ClusterStatus, ResourceView
-from manage.status.replication_status import WalStatus
+from manage.health.findings.health_check_results import RESULTS, check_results
+from manage.health.findings.health_finding import WELL
+from manage.health.node_checks.link_status import rings, votes_needed
+from manage.resources.replication.sync_states import Sync
+from manage.state.status.failover_readiness import FAILOVER_STATES
+from manage.state.status.fencing_attempts import failed_attempts
+from manage.state.status.model import ClusterStatus, ResourceView
+from manage.state.status.replication_status import WalStatus
 from pengine.explain.availability_types import STATES
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"

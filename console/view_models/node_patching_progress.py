@@ -8,12 +8,12 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.configuration import cluster_options
-from host.restarting.risks import ClusterFacts, stop_risk
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.status.node_patching import patching_step, remaining_resources
+from manage.nodes.restarting.risks import ClusterFacts, stop_risk
+from manage.state.status.node_patching import patching_step, remaining_resources
 
 
 class Patching(Struct, frozen=True):

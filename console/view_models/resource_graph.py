@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from cib.tree.xml import Element
 from cib.values.scalars import score_or
 from console.view_models.constraint_edges import ConstraintEdges, GraphEdge
-from manage.configuration.resource_references import constraints_of, references_of
-from manage.configuration.sections import kind_of
-from manage.configuration.show import Formatter, formatter_for
+from manage.configuration.editing.resource_references import constraints_of, references_of
+from manage.configuration.editing.sections import kind_of
+from manage.configuration.editing.show import Formatter, formatter_for
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import Row, rows, unloaded_row
 

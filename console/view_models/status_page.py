@@ -10,8 +10,8 @@ from manage.frontend.actions.move_destinations import MOVES
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, row_buttons
 from manage.frontend.view_models.services import ServiceRow, service_table
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_finding import WELL
+from manage.health.findings.health_finding import WELL
+from manage.state.status.failover_readiness import ServiceFailover
 
 ROWS_MAX = 30
 _ABOVE_FINDINGS_MAX = 12

@@ -16,14 +16,14 @@ from console.privileged.accounts import AccessRegister, ActiveLogin, Certificate
 from ipc import exit_codes
 from ipc.access.peer_credentials import GROUP
 from ipc.tool_error import Failure
-from manage.actions.acl_roles import ALL, ROLE_DESCRIPTIONS, role_of
-from manage.actions.edit_configuration import edit, read_copy, set_property
-from manage.actions.nodes import change_attribute
-from manage.actions.resource_parameters import set_meta_of
+from manage.access.acl_roles import ALL, ROLE_DESCRIPTIONS, role_of
 from manage.cib_backend import Backend, BackendError
 from manage.common.error_conversion import cib_errors_as
+from manage.configuration.change.edit_configuration import edit, read_copy, set_property
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.nodes.attributes_and_standby import change_attribute
+from manage.resources.operations.resource_parameters import set_meta_of
 
 UNKNOWN = "unknown"
 """The role shown when the viewer cannot read the ACLs."""

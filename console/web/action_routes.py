@@ -35,8 +35,8 @@ from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.action_buttons import for_resource
 from manage.frontend.view_models.resources import ResourceStates
-from manage.status.node_patching import BEGIN, EMPTY, MOVING
-from manage.status.resource_location import find_views
+from manage.state.status.node_patching import BEGIN, EMPTY, MOVING
+from manage.state.status.resource_location import find_views
 
 PROGRAM_S = 100.0
 """How long an API request waits for a preview."""

@@ -9,7 +9,7 @@ from console.drafts.views import Changed, Contradiction
 from console.history.node_history_files import Missing
 from manage.frontend.view_models.last_operations import Event
 from manage.frontend.view_models.nodes import Node
-from manage.history.timeline import Happening
+from manage.state.history.timeline import Happening
 from pengine.explain.availability_types import Service
 
 

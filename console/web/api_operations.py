@@ -38,8 +38,7 @@ from console.web.session_revocation import Revocation
 from console.web.what_if import Question
 from console.what_if.drill_results import Losses
 from console.what_if.scenario_simulation import Supposed
-from manage.agents.metadata import AgentMetadata
-from manage.configuration.as_json import ConfigurationObjects
+from manage.configuration.editing.as_json import ConfigurationObjects
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.actions.catalogue import Order
 from manage.frontend.actions.job_records import Job
@@ -49,8 +48,9 @@ from manage.frontend.view_models.nodes import NodeDetails
 from manage.frontend.view_models.overview import Overview
 from manage.frontend.view_models.resource_details import ResourceDetails
 from manage.frontend.view_models.resources import Chosen, ResourceFilter
-from manage.history.timeline import KINDS
-from manage.simulation.placement_explanation import ExplainedPlacement
+from manage.resources.agents.metadata import AgentMetadata
+from manage.state.history.timeline import KINDS
+from manage.state.simulation.placement_explanation import ExplainedPlacement
 from manage.wizards.descriptions import WizardDetails, WizardList
 
 JSON = "application/json"

@@ -30,9 +30,8 @@ from console.web import (
     what_if,
 )
 from console.what_if import drill_results, injected_events, scenario_simulation
-from manage.agents import metadata
 from manage.common import suggested_fix
-from manage.configuration import as_json
+from manage.configuration.editing import as_json
 from manage.drill import failover_forecast
 from manage.frontend.actions import action_queue, definitions, job_records, preview
 from manage.frontend.view_models import (
@@ -46,11 +45,13 @@ from manage.frontend.view_models import (
     resources,
     suggested_fixes,
 )
-from manage.history.incidents import Availability
-from manage.history.timeline import Happening
-from manage.replication import replica_sync_state
-from manage.simulation import placement_explanation
-from manage.status import failover_readiness, fencing_limits, health_check_results, replication_status
+from manage.health.findings import fencing_limits, health_check_results
+from manage.resources.agents import metadata
+from manage.resources.replication import replica_sync_state
+from manage.state.history.incidents import Availability
+from manage.state.history.timeline import Happening
+from manage.state.simulation import placement_explanation
+from manage.state.status import failover_readiness, replication_status
 from manage.wizards import descriptions
 from pengine.causes import incident_events
 from pengine.explain import availability_types, explanation_types

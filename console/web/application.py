@@ -68,7 +68,7 @@ from manage.frontend.view_models.resources import (
     listed_rows,
     without_rows,
 )
-from manage.simulation.placement_explanation import ExplainedPlacement, with_claims
+from manage.state.simulation.placement_explanation import ExplainedPlacement, with_claims
 
 
 class Help:

@@ -24,7 +24,7 @@ from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.frontend.page_render_thread import PageThread
-from manage.history.log_locations import HistorySource
+from manage.state.history.log_locations import HistorySource
 from pengine.local_timezone import process_zone
 
 HERE = "here"

@@ -16,7 +16,6 @@ from console.web.request_context import RequestContext
 from console.web.session_revocation import AccountOperations
 from console.web.user_groups import Groups
 from crmd.client import Client
-from host.health import assessment
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from ipc.transport.blocking_client import FramedSocket
@@ -25,6 +24,7 @@ from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.write_restrictions import RestrictedSnapshots
+from manage.health import assessment
 
 IDLE_S = 600.0
 """The idle time after which a subscription is closed."""

@@ -19,11 +19,11 @@ from console.web.error_responses import API
 from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.tool_error import Failure
-from manage.configuration.as_json import exported
-from manage.configuration.show import select, xml_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.as_json import exported
+from manage.configuration.editing.show import select, xml_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.agent_names import full_name
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.language.agent_names import full_name
 from manage.wizards.definition import load as load_wizard
 from manage.wizards.descriptions import wizard_details, wizard_list
 

@@ -33,7 +33,7 @@ from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
 from manage.common.text_files import text_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.cluster_snapshot import Snapshot
 

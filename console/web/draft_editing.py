@@ -36,10 +36,10 @@ from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
-from manage.configuration.sections import RESOURCES
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.sections import RESOURCES
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import AgentSpec
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.language.parsed_objects import AgentSpec
 
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")
 

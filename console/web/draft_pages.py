@@ -25,8 +25,8 @@ from ipc.size_limits import CONFIGURATION_BYTES_MAX
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.sections import kind_of, object_id
-from manage.configuration.show import select
+from manage.configuration.editing.sections import kind_of, object_id
+from manage.configuration.editing.show import select
 from manage.frontend.cluster_snapshot import Snapshot
 
 LISTED_MAX = 500

@@ -26,12 +26,12 @@ from console.web.request_context import context_of
 from console.web.template_rendering import render
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.configuration.language.parsed_objects import AgentSpec
 from manage.frontend.actions.action_queue import ActionQueue, Shown
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.preview import review_of
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
-from manage.language.parsed_objects import AgentSpec
 
 STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 """HTTP statuses by exit code. Other errors map to 422."""

@@ -28,11 +28,11 @@ from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
 from crmd.messages import FencingChecked
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.drill import forecast_output
 from manage.drill.forecast_inputs import Evidence, fence_agent_names, with_disks, with_fence_agent, with_ha_cf
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread
+from manage.nodes.remote_execution.run_on_nodes import PARALLEL_NODES_MAX
 
 PLACE = "/drill"
 FRESH_S = 10.0

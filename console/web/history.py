@@ -39,7 +39,7 @@ from ipc.tool_error import Failure
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.health_findings import health
 from manage.frontend.view_models.resource_details import ResourceDetails, resource_details
-from manage.simulation.placement_explanation import text_lines
+from manage.state.simulation.placement_explanation import text_lines
 
 NOW = "now"
 """The pseudo-version that selects the active configuration."""

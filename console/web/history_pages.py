@@ -27,7 +27,7 @@ from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.last_operations import events
-from manage.history.timeline import KINDS
+from manage.state.history.timeline import KINDS
 
 HISTORY = "/history"
 FRAMES = (("1h", "hour"), ("12h", "12 hours"), ("24h", "24 hours"), ("7d", "week"))

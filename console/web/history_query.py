@@ -12,8 +12,8 @@ from cib.values.scalars import ValueFormatError
 from console.history.timeline import TimelineFilter
 from console.web.cluster_history import HistoryScope
 from console.web.time_range_errors import InvalidTimeRange
-from manage.history.time_formats import parse_time
-from manage.history.timeline import KINDS, Kind
+from manage.state.history.time_formats import parse_time
+from manage.state.history.timeline import KINDS, Kind
 
 DAY_S = 86_400.0
 _AGO = re.compile(r"\d+[mhdw]")

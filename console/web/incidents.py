@@ -20,10 +20,10 @@ from console.web.template_rendering import render
 from crmd.incidents.storage import NodeIncidents
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.run_on_nodes import PARALLEL_NODES_MAX
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.incidents import Record, incident_view, record
-from manage.history import incidents
+from manage.nodes.remote_execution.run_on_nodes import PARALLEL_NODES_MAX
+from manage.state.history import incidents
 
 PLACE = f"{HISTORY}/incidents"
 _LISTED_MAX = 200

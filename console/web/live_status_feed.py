@@ -7,12 +7,12 @@ import time
 
 import msgspec
 
-from host.health import assessment
 from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.overview import overview
+from manage.health import assessment
 
 RESTS = 3
 """The pause between summaries, as a multiple of the last one's run time. It leaves CPU time to the cluster."""

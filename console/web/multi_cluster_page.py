@@ -23,7 +23,7 @@ from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.overview import Overview
-from manage.status.health_finding import WRONG
+from manage.health.findings.health_finding import WRONG
 
 PLACE = "/clusters"
 _KEPT_S = 3.0

@@ -19,7 +19,7 @@ from ipc.text.control_characters import join_lines
 from manage.common.durations import human_duration
 from manage.frontend.actions.catalogue import Order
 from manage.frontend.view_models.capitalisation import begun
-from manage.status.health_finding import SEVERITIES
+from manage.health.findings.health_finding import SEVERITIES
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 

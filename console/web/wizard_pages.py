@@ -30,14 +30,14 @@ from console.web.request_bodies import form_of
 from console.web.request_context import context_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.fence_agent_detection import suggest_agents
-from manage.actions.new_secrets import extract_secrets
-from manage.agents.metadata import AgentMetadata, agent_types
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import AgentSpec
+from manage.fencing.devices.fence_agent_detection import suggest_agents
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.language.parsed_objects import AgentSpec
-from manage.status.fencing_limits import SetupAdvice
+from manage.health.findings.fencing_limits import SetupAdvice
+from manage.resources.agents.metadata import AgentMetadata, agent_types
+from manage.resources.secrets.new_secrets import extract_secrets
 from manage.wizards.definition import Wizard
 from manage.wizards.definition import load as load_wizard
 from manage.wizards.descriptions import preparations

@@ -10,9 +10,9 @@ from cib.values.scalars import interval_ms_or
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.working_copy import WorkingCopy
-from manage.simulation.editable_status import QuorumRule, StatusCopy
-from manage.simulation.injected_events import (
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.state.simulation.editable_status import QuorumRule, StatusCopy
+from manage.state.simulation.injected_events import (
     ACTIVATING,
     GRANTING,
     OFFLINE,

@@ -13,11 +13,11 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.drill.failover_forecast import abbreviated_list
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.simulation.editable_status import StatusCopy
-from manage.simulation.placement_explanation import text_lines
-from manage.simulation.unfenceable_nodes import out_of_reach
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ClusterStatus, ResourceView
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.simulation.editable_status import StatusCopy
+from manage.state.simulation.placement_explanation import text_lines
+from manage.state.simulation.unfenceable_nodes import out_of_reach
+from manage.state.status.model import ClusterStatus, ResourceView
 from pengine.gc_pause import paused_gc
 
 

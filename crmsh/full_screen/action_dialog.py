@@ -20,9 +20,9 @@ from manage.frontend.cluster_snapshot import Snapshot, SnapshotCache
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.action_buttons import for_node, for_resource, is_possible
 from manage.frontend.view_models.resources import failures_by_resource
-from manage.status.display_words import BUSY
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.resource_location import find_views
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.status.display_words import BUSY
+from manage.state.status.resource_location import find_views
 
 _OFFERED = ("resource.cleanup", *MOVES, "resource.clear", "node.standby", "node.online")
 """The actions of the menu, in its order."""

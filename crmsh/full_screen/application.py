@@ -26,16 +26,16 @@ from crmsh.full_screen.navigation import Navigation
 from crmsh.full_screen.pacemaker_layout import PacemakerLayout
 from crmsh.full_screen.text import ALARM, BAR, HEADING, SELECTED, Line, Span, printable
 from crmsh.full_screen.views import TextView
-from host.health import assessment
 from ipc.tool_error import Failure
 from manage.frontend.actions.job_records import DONE, WORKING, Job
 from manage.frontend.cluster_snapshot import Snapshot, SnapshotCache
 from manage.frontend.cluster_subscription import OLDEST_S, ClusterFeed
 from manage.frontend.page_render_thread import PageThread
-from manage.status.display_options import ShowOptions
-from manage.status.display_words import BUSY
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ClusterStatus
+from manage.health import assessment
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.display_words import BUSY
+from manage.state.status.model import ClusterStatus
 
 TICK_S = 1.0
 PAUSE_MIN_S, PAUSE_FACTOR = 0.2, 3

@@ -17,11 +17,11 @@ from manage.frontend.view_models.nodes import nodes
 from manage.frontend.view_models.overview import overview
 from manage.frontend.view_models.resources import ResourceStates, collapsed_fence_devices
 from manage.frontend.view_models.services import ServiceRow, service_table
-from manage.status.display_words import URGENCY, node_names
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ClusterStatus, ResourceView
-from manage.status.service_text import clock
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.status.display_words import URGENCY, node_names
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.model import ClusterStatus, ResourceView
+from manage.state.status.service_text import clock
 from pengine.causes.incident_events import Code
 
 SERVICE_COLUMNS = ("SERVICE", "STATE", "NODE", "FAILOVER", "DETAILS")

@@ -10,11 +10,11 @@ from crmsh.full_screen.pages import problem_line
 from crmsh.full_screen.text import ALARM, BAR, HEADING, Line, Span, clipped, padded, wrapped
 from manage.common.durations import human_duration
 from manage.frontend.cib_source import ConnectionStatus
-from manage.status.display_words import BUSY
-from manage.status.health_finding import RISK, WELL
-from manage.status.pending_actions import describe_pending
-from manage.status.service_text import clock
-from manage.status.text_layout import plural
+from manage.health.findings.health_finding import RISK, WELL
+from manage.state.status.display_words import BUSY
+from manage.state.status.pending_actions import describe_pending
+from manage.state.status.service_text import clock
+from manage.state.status.text_layout import plural
 from pengine.local_timezone import process_zone
 
 _PANEL_SHARE = 8

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 
 from crmsh.full_screen.text import Line, Span
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.status.display_options import GROUPS, SUMMARY, ShowOptions
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ClusterStatus
-from manage.status.pending_actions import describe_pending
-from manage.status.state_keywords import COLOURS, GREEN, KEYWORD, RED, YELLOW
-from manage.status.text import render_text
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.status.display_options import GROUPS, SUMMARY, ShowOptions
+from manage.state.status.model import ClusterStatus
+from manage.state.status.pending_actions import describe_pending
+from manage.state.status.state_keywords import COLOURS, GREEN, KEYWORD, RED, YELLOW
+from manage.state.status.text import render_text
 
 TOGGLES = {
     "n": "group resources by node", "r": "inactive resources", "f": "fail counts", "o": "operation history",

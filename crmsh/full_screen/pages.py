@@ -14,11 +14,11 @@ from manage.frontend.view_models.nodes import node_details
 from manage.frontend.view_models.resource_details import resource_details
 from manage.frontend.view_models.services import readiness
 from manage.frontend.view_models.suggested_fixes import Way
-from manage.simulation.placement_explanation import with_claims
-from manage.status.display_words import OFF, shown_service
-from manage.status.health_finding import SEVERITIES, UNSEEN, WRONG
-from manage.status.resource_location import find_views
-from manage.status.service_text import sentence
+from manage.health.findings.health_finding import SEVERITIES, UNSEEN, WRONG
+from manage.state.simulation.placement_explanation import with_claims
+from manage.state.status.display_words import OFF, shown_service
+from manage.state.status.resource_location import find_views
+from manage.state.status.service_text import sentence
 
 _REASONS_MAX = 20
 _OPERATIONS_MAX = 20

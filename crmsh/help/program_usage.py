@@ -9,7 +9,7 @@ from importlib import import_module
 
 from crmsh.invocation.tool_runner import Tool
 from crmsh.warm.alone import overview
-from host.commands import COMMANDS, HOST_COMMANDS
+from manage.installation.commands import COMMANDS, HOST_COMMANDS
 
 PROGRAMS = tuple(sorted((*COMMANDS, "pacekeeper")))
 _ENTRY_POINTS = COMMANDS | {"crm_simulate": "crmsh.tools.crm_simulate:main"}  # the installed entry point never returns

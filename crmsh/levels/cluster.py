@@ -13,8 +13,8 @@ from crmsh.levels.framework.command_progress import wait_until_idle
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import join_lines
 from ipc.text.integer_parsing import is_number
-from manage.actions.wait_for_controller import wait_for_controller
 from manage.cib_backend import BackendError
+from manage.procedures.wait_for_controller import wait_for_controller
 
 if TYPE_CHECKING:
     from crmsh.levels.fencing import cluster_fence_test, fencing_wizard
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     )
     from crmsh.levels.stack import cluster_adopt, cluster_engine, cluster_timing, key_rotation
     from crmsh.shell import value_completion
-    from host.sbd import timing as sbd_timing
+    from manage.fencing.sbd.setup import timing as sbd_timing
 else:
     cluster_adopt = on_demand("crmsh.levels.stack.cluster_adopt")
     cluster_backup = on_demand("crmsh.levels.operation.cluster_backup")
@@ -64,7 +64,7 @@ else:
     fencing_wizard = on_demand("crmsh.levels.fencing.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.stack.key_rotation")
     node_removal = on_demand("crmsh.levels.setup.node_removal")
-    sbd_timing = on_demand("host.sbd.timing")
+    sbd_timing = on_demand("manage.fencing.sbd.setup.timing")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 

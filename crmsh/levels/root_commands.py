@@ -12,18 +12,19 @@ from crmsh.tools import crm_mon
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import join_lines
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.simulation.placement_explanation import with_claims
-from manage.status.controller_status import query_controller_status
+from manage.state.simulation.placement_explanation import with_claims
+from manage.state.status.controller_status import query_controller_status
 
 if TYPE_CHECKING:
     from crmsh.levels.configuration import configure_commit
     from crmsh.shell import report_command
-    from manage.actions import edit_configuration, move_constraints
-    from manage.configuration import predicted_actions
+    from manage.configuration.change import edit_configuration
+    from manage.resources.operations import move_constraints
+    from manage.state.command_outcomes import predicted_actions
 else:
-    edit_configuration = on_demand("manage.actions.edit_configuration")
-    move_constraints = on_demand("manage.actions.move_constraints")
-    predicted_actions = on_demand("manage.configuration.predicted_actions")
+    edit_configuration = on_demand("manage.configuration.change.edit_configuration")
+    move_constraints = on_demand("manage.resources.operations.move_constraints")
+    predicted_actions = on_demand("manage.state.command_outcomes.predicted_actions")
     configure_commit = on_demand("crmsh.levels.configuration.configure_commit")
     report_command = on_demand("crmsh.shell.report_command")
 

@@ -12,7 +12,7 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.framework.dry_run import has_side_effects
 from crmsh.levels.framework.stray_arguments import without_comment
 from ipc.tool_error import Failure
-from manage.language.word_splitting import quote, split_words
+from manage.configuration.language.word_splitting import quote, split_words
 
 _LEVELS = ("", "configure", "assist", "template", "options", "ra")
 """The levels that have no immediate effect on the cluster, except for the commands that are marked so."""

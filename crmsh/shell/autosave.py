@@ -15,9 +15,9 @@ from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 
 if TYPE_CHECKING:
-    from manage.configuration import saved_changes
+    from manage.configuration.editing import saved_changes
 else:
-    saved_changes = on_demand("manage.configuration.saved_changes")
+    saved_changes = on_demand("manage.configuration.editing.saved_changes")
 
 
 def store_of(session: ShellSession) -> saved_changes.ChangeStore:

@@ -14,13 +14,13 @@ from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.access.secret_files import MARK
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import edit
-from manage.actions.resource_parameters import delete_parameter, find_resource
-from manage.actions.secret_parameters import value_in_cib
-from manage.actions.secrets import Delivery, Secret, other_nodes, synchronise_all
 from manage.cib_backend import Backend
 from manage.common.option_parser import Option, UsageError
 from manage.common.xml_result import NOT_IN_XML
+from manage.configuration.change.edit_configuration import edit
+from manage.resources.operations.resource_parameters import delete_parameter, find_resource
+from manage.resources.secrets.secret_parameters import value_in_cib
+from manage.resources.secrets.secrets import Delivery, Secret, other_nodes, synchronise_all
 
 TOOL = Tool(
     "cibsecret",

@@ -12,8 +12,8 @@ from crmsh.levels.framework.command_lookup import EVERYWHERE, REPORTS, find
 from crmsh.shell.completion_sources import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
 from ipc.tool_error import Failure
-from manage.language.keywords import USAGES
-from manage.language.word_splitting import Word, split_words
+from manage.configuration.language.keywords import USAGES
+from manage.configuration.language.word_splitting import Word, split_words
 
 
 def complete_line(session: ShellSession, line: str) -> list[Completion]:

@@ -12,10 +12,10 @@ from crmsh.levels.framework.command_framework import Completion, ShellSession
 from crmsh.levels.setup.console import SUBCOMMANDS
 from ipc.lazy_import import on_demand
 from lrmd.classes.ocf import OWN_PROVIDER
-from manage.agents.metadata import agent_types, providers_of, standards
-from manage.configuration.properties import PROPERTY_DEFAULTS
-from manage.configuration.sections import KIND_OF, RESOURCES, kind_of, object_id
-from manage.history.time_formats import show_time
+from manage.configuration.editing.properties import PROPERTY_DEFAULTS
+from manage.configuration.editing.sections import KIND_OF, RESOURCES, kind_of, object_id
+from manage.resources.agents.metadata import agent_types, providers_of, standards
+from manage.state.history.time_formats import show_time
 from manage.wizards.definition import load, names
 from pengine.local_timezone import process_zone
 

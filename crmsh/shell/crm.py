@@ -25,9 +25,9 @@ from ipc.tool_error import Failure, format_os_error
 from ipc.version import VERSION
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from manage.common.text_files import piped, text_of
-from manage.language.command_arguments import line_of_arguments
-from manage.language.line_continuation import logical_lines
-from manage.language.parser_table_cache import keep_tables_in
+from manage.configuration.language.command_arguments import line_of_arguments
+from manage.configuration.language.line_continuation import logical_lines
+from manage.configuration.language.parser_table_cache import keep_tables_in
 
 if TYPE_CHECKING:
     from crmsh.invocation import json_output

@@ -6,16 +6,16 @@ from msgspec import Struct
 
 from cib.document import Document
 from cib.tree.xml import Element, serialise
-from manage.change.instance_layout import may_remove_instances
-from manage.change.review import Review
 from manage.cib_backend import Backend, BackendError
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.prediction import PredictedEffects
-from manage.effects.preview_lines import preview_lines
-from manage.effects.service_states import DownResource
+from manage.configuration.change.instance_layout import may_remove_instances
+from manage.configuration.change.review import Review
+from manage.configuration.editing.text_diff import configuration_differences
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.simulation.json_output import PlannedAction, planned_actions
-from manage.text_diff import configuration_differences
+from manage.state.command_outcomes.prediction import PredictedEffects
+from manage.state.command_outcomes.preview_lines import preview_lines
+from manage.state.command_outcomes.service_states import DownResource
+from manage.state.simulation.json_output import PlannedAction, planned_actions
 
 CONTEXT = 1
 """The number of context lines in the diff."""

@@ -23,7 +23,7 @@ from manage.common.atomic_files import write_atomically
 from manage.common.secrets_in_lines import masked_recipients
 from manage.common.temporary_directory import WorkingDirectory, abandoned
 from manage.common.text_files import is_xml
-from manage.report.secret_masking import Masking
+from manage.support_report.secret_masking import Masking
 
 _TEXT, _DIGEST = "crm-edit.crm", "before"
 

@@ -10,7 +10,7 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.run_on_nodes import known_nodes
+from manage.nodes.remote_execution.run_on_nodes import known_nodes
 
 ADD = Tool(
     "hb_addnode",

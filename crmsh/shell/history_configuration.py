@@ -9,13 +9,13 @@ from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.external_programs import draw
 from crmsh.shell.history_sessions import history_of
 from crmsh.tools.crm_mon import status_document, status_text
-from manage.configuration.as_json import exported
-from manage.configuration.graphviz_output import dot_of
-from manage.configuration.show import select
-from manage.configuration.working_copy import WorkingCopy
-from manage.history.log_locations import LIVE
-from manage.history.scheduler_replay import SchedulerReplay, read_input
-from manage.text_diff import configuration_text, differences, word_differences
+from manage.configuration.editing.as_json import exported
+from manage.configuration.editing.graphviz_output import dot_of
+from manage.configuration.editing.show import select
+from manage.configuration.editing.text_diff import configuration_text, differences, word_differences
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.state.history.log_locations import LIVE
+from manage.state.history.scheduler_replay import SchedulerReplay, read_input
 
 
 def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:

@@ -15,12 +15,12 @@ from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.history_sessions import delete, history_of, load, save, saved_names
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import FileBackend
-from manage.configuration.sections import RESOURCES
-from manage.history.history_session import HistoryBrowser
-from manage.history.log_locations import open_source
-from manage.history.time_formats import parse_time
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.sections import RESOURCES
+from manage.state.history.history_session import HistoryBrowser
+from manage.state.history.log_locations import open_source
+from manage.state.history.time_formats import parse_time
 from pengine.local_timezone import process_zone
 
 

@@ -21,13 +21,13 @@ from crmsh.shell.history_sessions import history_of
 from ipc.text.control_characters import join_lines
 from ipc.text.formatting import align_columns
 from ipc.tool_error import Failure
-from manage.actions.run_on_nodes import known_nodes
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.history import incidents as account
-from manage.history.log_locations import HistorySource
-from manage.history.time_formats import parse_time, show_time
-from manage.status.service_status import read_status_with_services
+from manage.nodes.remote_execution.run_on_nodes import known_nodes
+from manage.state.history import incidents as account
+from manage.state.history.log_locations import HistorySource
+from manage.state.history.time_formats import parse_time, show_time
+from manage.state.status.service_status import read_status_with_services
 from pengine.local_timezone import process_zone
 
 DEFAULT_PERIOD_S = 30 * 86400

@@ -15,16 +15,16 @@ from crmsh.shell.history_sessions import history_of
 from ipc.text.control_characters import escape_controls, join_lines
 from manage.cib_backend import BackendError
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.sections import RESOURCES
-from manage.configuration.working_copy import WorkingCopy
-from manage.history.history_session import HistoryBrowser
-from manage.history.log_entry import LogEntry
-from manage.history.log_filters import about_nodes, about_resources, is_event, is_notable
-from manage.history.scheduler_replay import read_input
-from manage.status.failures import failure_lines, failures_of
-from manage.status.model import ClusterStatus
-from manage.status.reader import read_status
-from manage.status.resource_location import primitive_names
+from manage.configuration.editing.sections import RESOURCES
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.state.history.history_session import HistoryBrowser
+from manage.state.history.log_entry import LogEntry
+from manage.state.history.log_filters import about_nodes, about_resources, is_event, is_notable
+from manage.state.history.scheduler_replay import read_input
+from manage.state.status.failures import failure_lines, failures_of
+from manage.state.status.model import ClusterStatus
+from manage.state.status.reader import read_status
+from manage.state.status.resource_location import primitive_names
 
 
 class Log(Struct, frozen=True):

@@ -19,9 +19,9 @@ from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.error_conversion import file_errors_as_failure
-from manage.history.history_session import HistoryBrowser
-from manage.history.log_locations import LIVE, open_source
-from manage.report.report_options import ReportRequest
+from manage.state.history.history_session import HistoryBrowser
+from manage.state.history.log_locations import LIVE, open_source
+from manage.support_report.report_options import ReportRequest
 
 _CHOICES, _REPORT = "session.json", "report"
 

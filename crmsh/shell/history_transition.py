@@ -19,15 +19,15 @@ from ipc.text.control_characters import join_lines
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
 from manage.cib_backend import BackendError
-from manage.history.history_session import AFTER_S, HistoryBrowser
-from manage.history.log_entry import LogEntry
-from manage.history.log_filters import tags_of
-from manage.history.scheduler_inputs import SavedInput
-from manage.history.scheduler_replay import SchedulerReplay
-from manage.history.time_formats import show_time
-from manage.history.transitions import PastTransition
-from manage.simulation.json_output import Prediction
-from manage.status.json_html_output import Status
+from manage.state.history.history_session import AFTER_S, HistoryBrowser
+from manage.state.history.log_entry import LogEntry
+from manage.state.history.log_filters import tags_of
+from manage.state.history.scheduler_inputs import SavedInput
+from manage.state.history.scheduler_replay import SchedulerReplay
+from manage.state.history.time_formats import show_time
+from manage.state.history.transitions import PastTransition
+from manage.state.simulation.json_output import Prediction
+from manage.state.status.json_html_output import Status
 from pengine.local_timezone import process_zone
 
 PLANS_SHOWN = 8

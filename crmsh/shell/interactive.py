@@ -24,15 +24,15 @@ from crmsh.shell.prompt_loop import PromptLoop, has_secret
 from crmsh.shell.syntax_hints import LINES_MAX, Span, hint_for, spans, typed_lines
 from ipc.files.permissions import make_directory
 from ipc.lazy_import import on_demand
-from manage.language.word_splitting import split_words
+from manage.configuration.language.word_splitting import split_words
 
 if TYPE_CHECKING:
     from crmsh.shell import completion
-    from manage.agents import metadata
-    from manage.agents.metadata import AgentMetadata
+    from manage.resources.agents import metadata
+    from manage.resources.agents.metadata import AgentMetadata
 else:
     completion = on_demand("crmsh.shell.completion")
-    metadata = on_demand("manage.agents.metadata")
+    metadata = on_demand("manage.resources.agents.metadata")
 
 STYLE = Style.from_dict(
     {

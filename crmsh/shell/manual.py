@@ -14,7 +14,7 @@ from crmsh.levels.framework.help import SHELL_HELP, command_help, level_path, le
 from crmsh.levels.root import LEVEL as ROOT
 from heartbeat.config.ha_cf_reference import FILE_FORMAT
 from ipc.version import VERSION
-from manage.language.keywords import USAGES
+from manage.configuration.language.keywords import USAGES
 
 _MAIN_PAGES = {"crm": 8, "heartbeat": 8, "pacekeeper": 8, "ha.cf": 5}
 

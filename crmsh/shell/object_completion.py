@@ -13,13 +13,13 @@ from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
 from crmsh.levels.framework.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import REQUIRED, source
-from manage.agents.metadata import AgentMetadata, read_metadata
-from manage.configuration.sections import CONTAINERS
-from manage.language.agent_names import find_agent
-from manage.language.constraint_parsing import ACTIONS, ROLES
-from manage.language.grammar_terminals import literals
-from manage.language.parse import expectation
-from manage.language.word_splitting import Word
+from manage.configuration.editing.sections import CONTAINERS
+from manage.configuration.language.agent_names import find_agent
+from manage.configuration.language.constraint_parsing import ACTIONS, ROLES
+from manage.configuration.language.grammar_terminals import literals
+from manage.configuration.language.parse import expectation
+from manage.configuration.language.word_splitting import Word
+from manage.resources.agents.metadata import AgentMetadata, read_metadata
 
 AskAgent = Callable[[str, str, str], AgentMetadata | None]
 

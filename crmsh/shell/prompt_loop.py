@@ -14,20 +14,20 @@ from crmsh.shell.autosave import Autosave
 from ipc.access.secret_masking import is_secret
 from ipc.lazy_import import on_demand
 from ipc.tool_error import Failure, format_os_error
-from manage.language.line_continuation import logical_lines
+from manage.configuration.language.line_continuation import logical_lines
 
 if TYPE_CHECKING:
     from crmd import client
     from crmsh.levels.configuration import change_review
     from crmsh.shell import external_programs
     from manage.common import secrets_in_lines
-    from manage.report import secret_masking
+    from manage.support_report import secret_masking
 else:
     change_review = on_demand("crmsh.levels.configuration.change_review")
     client = on_demand("crmd.client")
     external_programs = on_demand("crmsh.shell.external_programs")
     secrets_in_lines = on_demand("manage.common.secrets_in_lines")
-    secret_masking = on_demand("manage.report.secret_masking")
+    secret_masking = on_demand("manage.support_report.secret_masking")
 
 
 class PromptLoop:

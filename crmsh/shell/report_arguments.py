@@ -12,8 +12,8 @@ from msgspec import Struct
 from cib.values.scalars import ValueFormatError
 from ipc.transport.safe_decoding import from_json
 from manage.common.option_parser import REQUIRED, Option, UsageError, help_text, parse
-from manage.history.time_formats import parse_time
-from manage.report.report_options import ReportRequest
+from manage.state.history.time_formats import parse_time
+from manage.support_report.report_options import ReportRequest
 from pengine.local_timezone import process_zone
 
 DEFAULT_FRAME_S = 12 * 3600

@@ -26,18 +26,18 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from ipc.version import VERSION
-from manage.actions.run_on_nodes import known_nodes
 from manage.cib_backend import Backend, BackendError
 from manage.common.option_parser import UsageError
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
-from manage.history.log_files import entries_between, merged
-from manage.history.log_locations import open_source
-from manage.history.time_formats import show_time
-from manage.report.agent_traces import IN_REPORT
-from manage.report.crmsh_format import DESCRIPTION, adapt
-from manage.report.log_analysis import LogAnalysis
-from manage.report.remote_collection import PROBLEMS, fetch, report_progress
-from manage.report.report_options import ReportRequest
+from manage.nodes.remote_execution.run_on_nodes import known_nodes
+from manage.state.history.log_files import entries_between, merged
+from manage.state.history.log_locations import open_source
+from manage.state.history.time_formats import show_time
+from manage.support_report.agent_traces import IN_REPORT
+from manage.support_report.crmsh_format import DESCRIPTION, adapt
+from manage.support_report.log_analysis import LogAnalysis
+from manage.support_report.remote_collection import PROBLEMS, fetch, report_progress
+from manage.support_report.report_options import ReportRequest
 from pengine.local_timezone import process_zone
 
 ANALYSIS = "analysis.txt"

@@ -13,18 +13,18 @@ from crmsh.levels.framework.command_lookup import FoundCommand, find, split_pipe
 from ipc.lazy_import import on_demand
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
-from manage.configuration.sections import RESOURCES
-from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES
-from manage.language.word_splitting import UnbalancedQuote, Word, split_words
+from manage.configuration.editing.sections import RESOURCES
+from manage.configuration.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES
+from manage.configuration.language.word_splitting import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
     from crmsh.shell import object_completion
     from crmsh.shell.object_completion import AskAgent
-    from manage.language import parse, typo_warnings
+    from manage.configuration.language import parse, typo_warnings
 else:
     object_completion = on_demand("crmsh.shell.object_completion")
-    parse = on_demand("manage.language.parse")
-    typo_warnings = on_demand("manage.language.typo_warnings")
+    parse = on_demand("manage.configuration.language.parse")
+    typo_warnings = on_demand("manage.configuration.language.typo_warnings")
 
 LINES_MAX = 30
 """Longer pasted input is highlighted but not validated, which would be too slow on every keystroke."""

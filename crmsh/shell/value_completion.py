@@ -9,9 +9,9 @@ from cib.tree.xml import Element, children, descendants
 from crmsh.levels.framework.command_framework import Completion, ShellSession
 from crmsh.shell.completion_sources import source
 from crmsh.shell.object_completion import KnownOption, known_options
-from manage.actions.fence_agent_detection import suggest_agents
-from manage.agents.metadata import agent_types, read_metadata
-from manage.configuration.sections import RESOURCES
+from manage.configuration.editing.sections import RESOURCES
+from manage.fencing.devices.fence_agent_detection import suggest_agents
+from manage.resources.agents.metadata import agent_types, read_metadata
 
 _VERBS = ("set", "delete", "show")
 _USUAL_ATTRIBUTES = ("standby", "maintenance")

@@ -14,8 +14,8 @@ from crmsh.tools.crm_attribute_arguments import attribute_node, ignore_positiona
 from crmsh.tools.xpath_queries import elements_at, literal, named_node
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.nodes import Lifetime
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.nodes.attributes_and_standby import Lifetime
 
 TOOL = Tool(
     "attrd_updater",

@@ -27,9 +27,9 @@ lazy from cib.tree.digest import on_disk_digest
 lazy from cib.typed_views.empty_cib import empty_document
 lazy from crmsh.tools import legacy_node_state
 lazy from ipc.access.user_groups import groups_of
-lazy from manage.acl_view import FORMS, show_access
-lazy from manage.change.raw_requests import apply_requests
+lazy from manage.access.acl_view import FORMS, show_access
 lazy from manage.common.compression import read_file
+lazy from manage.configuration.change.raw_requests import apply_requests
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(

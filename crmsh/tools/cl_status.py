@@ -15,14 +15,14 @@ from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.messages import Status
-from host.corosync.local_corosync import read_root
-from host.corosync.node_list import listed
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from ipc.text.config_file_errors import lines_of
 from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.common.option_parser import Option
+from manage.stack.corosync.local_corosync import read_root
+from manage.stack.corosync.node_list import listed
 
 if TYPE_CHECKING:
     from crmsh.tools import hb_standby_takeover

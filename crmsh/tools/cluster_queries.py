@@ -7,10 +7,10 @@ import sys
 import msgspec
 
 from crmd.client import Client
-from host.restarting.cluster_facts import gather, member_trials
-from host.restarting.risks import restart_risks
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
+from manage.nodes.restarting.cluster_facts import gather, member_trials
+from manage.nodes.restarting.risks import restart_risks
 
 
 def main(subject: str) -> int:

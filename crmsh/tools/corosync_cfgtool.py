@@ -8,10 +8,10 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.corosync_emulation import StackSnapshot, query_stack
 from crmsh.tools.corosync_passthrough import exec_real_tool
 from heartbeat.config.reload_diff import describe_reload
-from host.health.link_status import Ring
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.health.node_checks.link_status import Ring
 
 TOOL = Tool(
     "corosync-cfgtool",

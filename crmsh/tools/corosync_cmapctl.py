@@ -10,12 +10,12 @@ from typing import NamedTuple
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.corosync_emulation import POLL_S, StackSnapshot, changes, query_stack
 from crmsh.tools.corosync_passthrough import exec_real_tool
-from host.health.link_status import votes_needed
 from ipc import exit_codes
 from ipc.system.waiting import wait_for
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.health.node_checks.link_status import votes_needed
 
 _ONLY_READ = "the cmap keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]

@@ -14,9 +14,9 @@ from crmsh.invocation.tool_runner import need_own_process
 from crmsh.tools.heartbeat_status import ask_heartbeat
 from crmsh.tools.xpath_queries import elements_at
 from heartbeat.messages import Status
-from host.health.link_status import Ring, rings
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.health.node_checks.link_status import Ring, rings
 
 POLL_S = 0.5
 """The polling interval of tools that watch the cluster."""

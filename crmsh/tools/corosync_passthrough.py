@@ -6,7 +6,7 @@ import os
 import sys
 
 from crmsh.invocation.tool_runner import need_own_process
-from host.corosync import local_corosync
+from manage.stack.corosync import local_corosync
 
 
 def exec_real_tool(name: str, argv: list[str] | None) -> None:

@@ -10,12 +10,12 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from crmsh.tools.corosync_emulation import StackSnapshot, changes, query_stack
 from crmsh.tools.corosync_passthrough import exec_real_tool
 from heartbeat.messages import Status
-from host.health.link_status import votes_needed
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option
-from manage.status.text_layout import format_timestamp
+from manage.health.node_checks.link_status import votes_needed
+from manage.state.status.text_layout import format_timestamp
 
 TOOL = Tool(
     "corosync-quorumtool",

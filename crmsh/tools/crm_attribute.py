@@ -35,18 +35,24 @@ from crmsh.tools.xpath_queries import named_node
 from ipc import exit_codes
 from ipc.bundle_mounts import REPLICATION
 from ipc.tool_error import Failure
-from manage.actions.cleanup_targets import known_node
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.failcounts import delete_failcount, failcounts_of
-from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
 from manage.cib_backend import Backend, BackendError, own_name
 from manage.common.option_parser import UsageError
-from manage.configuration.attribute_precedence import has_rule
-from manage.configuration.option_listing import options_text, options_xml
-from manage.configuration.property_synonyms import property_names, update_synonyms
-from manage.configuration.sections import section_for
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.object_types.cluster import DEFAULT_SET_IDS
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.editing.attribute_precedence import has_rule
+from manage.configuration.editing.option_listing import options_text, options_xml
+from manage.configuration.editing.property_synonyms import property_names, update_synonyms
+from manage.configuration.editing.sections import section_for
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.object_types.cluster import DEFAULT_SET_IDS
+from manage.nodes.attributes_and_standby import (
+    Lifetime,
+    change_attribute,
+    delete_attribute,
+    node_element,
+    set_attribute,
+)
+from manage.resources.operations.cleanup_targets import known_node
+from manage.resources.operations.failcounts import delete_failcount, failcounts_of
 
 _SET_TAGS = {"crm_config": "cluster_property_set", "rsc_defaults": "meta_attributes", "op_defaults": "meta_attributes"}
 _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defaults": "op_defaults"}

@@ -7,9 +7,9 @@ import sys
 from collections.abc import Callable
 
 from crmsh.invocation.tool_runner import ToolCall
-from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import Backend
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.configuration.change.edit_configuration import read_copy
 
 OPTIONS = (
     Option("name", ("-n", "--name", "--attr-name"), "name of the attribute", REQUIRED, "NAME"),

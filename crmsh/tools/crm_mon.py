@@ -22,21 +22,28 @@ from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import FOLLOWED_RELEASE, FOLLOWING, REQUIRED, Option, Parsed, UsageError, parse
 from manage.common.xml_result import XmlTag
-from manage.status.controller_status import ControllerStatus, query_controller_status
-from manage.status.display_options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
-from manage.status.model import ClusterStatus
-from manage.status.reader import read_status
-from manage.status.state_keywords import COLOURS, KEYWORD
-from manage.status.text import render_text
+from manage.state.status.controller_status import ControllerStatus, query_controller_status
+from manage.state.status.display_options import (
+    ALWAYS_KNOWN,
+    GROUPS,
+    ShowOptions,
+    nodes_named,
+    parts_of,
+    resources_named,
+)
+from manage.state.status.model import ClusterStatus
+from manage.state.status.reader import read_status
+from manage.state.status.state_keywords import COLOURS, KEYWORD
+from manage.state.status.text import render_text
 
 if TYPE_CHECKING:
     from crmsh.full_screen import application as full_screen
     from crmsh.tools import crm_mon_agent, crm_mon_daemon, crm_mon_stream
-    from manage.status import json_html_output, service_status, xml_output
+    from manage.state.status import json_html_output, service_status, xml_output
 else:
-    json_html_output = on_demand("manage.status.json_html_output")
-    service_status = on_demand("manage.status.service_status")
-    xml_output = on_demand("manage.status.xml_output")
+    json_html_output = on_demand("manage.state.status.json_html_output")
+    service_status = on_demand("manage.state.status.service_status")
+    xml_output = on_demand("manage.state.status.xml_output")
     crm_mon_agent = on_demand("crmsh.tools.crm_mon_agent")
     crm_mon_daemon = on_demand("crmsh.tools.crm_mon_daemon")
     crm_mon_stream = on_demand("crmsh.tools.crm_mon_stream")

@@ -10,7 +10,7 @@ from typing import NoReturn
 
 from crmd.client import ClientError
 from manage.cib_backend import Backend
-from manage.status.controller_status import ControllerStatus, query_controller_status
+from manage.state.status.controller_status import ControllerStatus, query_controller_status
 
 PAUSE_S = 0.1
 """The minimum time between reports, which batches bursts of changes."""

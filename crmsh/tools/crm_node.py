@@ -14,8 +14,8 @@ from crmsh.tools.crm_node_state import read_carriers, read_state
 from crmsh.tools.xpath_queries import elements_at
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
-from manage.actions.cleanup_targets import remove_node_everywhere
 from manage.common.option_parser import REQUIRED, Option, UsageError
+from manage.resources.operations.cleanup_targets import remove_node_everywhere
 
 TOOL = Tool(
     "crm_node",

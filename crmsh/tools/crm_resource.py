@@ -12,37 +12,43 @@ from ipc import exit_codes
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
-from manage.actions.action_error import ActionError
-from manage.actions.resource_parameters import find_resource_for_tool
 from manage.cib_backend import Backend, BackendError
+from manage.common.action_error import ActionError
 from manage.common.durations import seconds
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.xml_result import XmlTag
-from manage.configuration.sections import CONTAINERS
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.reader import read_status
-from manage.status.resource_location import find_views, location_lines, places_of
-from manage.status.why_not_running import Hindrance, Hindrances
+from manage.configuration.editing.sections import CONTAINERS
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.resource_parameters import find_resource_for_tool
+from manage.state.status.reader import read_status
+from manage.state.status.resource_location import find_views, location_lines, places_of
+from manage.state.status.why_not_running import Hindrance, Hindrances
 lazy from cib.catalogue.resource_meta import RESOURCE_META
 lazy from crmsh.invocation.terminal_messages import write_message
 lazy from crmsh.tools import crm_mon
 lazy from ipc.system.node_name import local_node_name
-lazy from manage.actions.constraint_listing import add_listing, listing
-lazy from manage.actions.edit_configuration import edit, read_copy
-lazy from manage.actions.resource_restart import Recovered, RestartProgress, require_active_nodes, restart, restart_on
-lazy from manage.agents.manual_operations import operation_of
-lazy from manage.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
-lazy from manage.configuration.option_listing import (
+lazy from manage.configuration.change.edit_configuration import edit, read_copy
+lazy from manage.configuration.editing.option_listing import (
     DEVICE_OPTION_LIST,
     PRIMITIVE_OPTION_LIST,
     options_text,
     options_xml,
 )
-lazy from manage.language.agent_names import full_name
-lazy from manage.status.display_options import ShowOptions
-lazy from manage.status.resource_text import resource_item
-lazy from manage.status.text_layout import item_lines
-lazy from manage.status.xml_output import add_resource
+lazy from manage.configuration.language.agent_names import full_name
+lazy from manage.resources.agents.manual_operations import operation_of
+lazy from manage.resources.agents.metadata import agent_types, as_device, metadata_text, providers_of, standards
+lazy from manage.resources.operations.constraint_listing import add_listing, listing
+lazy from manage.resources.operations.resource_restart import (
+    Recovered,
+    RestartProgress,
+    require_active_nodes,
+    restart,
+    restart_on,
+)
+lazy from manage.state.status.display_options import ShowOptions
+lazy from manage.state.status.resource_text import resource_item
+lazy from manage.state.status.text_layout import item_lines
+lazy from manage.state.status.xml_output import add_resource
 
 if TYPE_CHECKING:
     from crmsh.tools import (

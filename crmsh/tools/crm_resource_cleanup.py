@@ -9,13 +9,13 @@ from cib.values.scalars import interval_ms_or
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE
-from manage.actions.action_error import ActionError
-from manage.actions.resource_parameters import find_resource_for_tool
 from manage.cib_backend import Backend
-from manage.configuration.working_copy import WorkingCopy
+from manage.common.action_error import ActionError
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.resource_parameters import find_resource_for_tool
 lazy from crmd.messages import Done
-lazy from manage.actions.cleanup_targets import clean_up, known_node, resources_in_status
-lazy from manage.actions.edit_configuration import read_copy
+lazy from manage.configuration.change.edit_configuration import read_copy
+lazy from manage.resources.operations.cleanup_targets import clean_up, known_node, resources_in_status
 
 
 def cleanup(call: ToolCall, backend: Backend) -> int:

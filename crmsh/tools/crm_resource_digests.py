@@ -10,9 +10,9 @@ from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
-from manage.agents.manual_operations import operation_of, primitive_of
 from manage.cib_backend import Backend
 from manage.common.option_parser import named_values
+from manage.resources.agents.manual_operations import operation_of, primitive_of
 from pengine.working_set.nodes import find_node
 
 _WORDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonreloadable": "non-reloadable parameters"}

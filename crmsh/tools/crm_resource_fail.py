@@ -20,8 +20,8 @@ from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
 from manage.common.option_parser import UsageError
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.resource_location import places_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.state.status.resource_location import places_of
 
 _OPERATION = "asyncmon"
 """The operation name that Pacemaker's controller records for an unsolicited failure."""

@@ -9,15 +9,15 @@ from cib.tree.xml import children, descendants
 from crmsh.invocation.terminal_messages import write_message
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
-from manage.actions.action_error import ActionError
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.move_and_ban import intending_move
-from manage.actions.move_constraints import ban, clear, lifetime_end, node_of, parent_scope_notice, prefer
-from manage.actions.resource_parameters import find_resource_for_tool
 from manage.cib_backend import Backend, read_cib
-from manage.configuration.resource_hierarchy import Nesting
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import placed_on
+from manage.common.action_error import ActionError
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.editing.resource_hierarchy import Nesting
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.move_and_ban import intending_move
+from manage.resources.operations.move_constraints import ban, clear, lifetime_end, node_of, parent_scope_notice, prefer
+from manage.resources.operations.resource_parameters import find_resource_for_tool
+from manage.state.status.queries import placed_on
 
 
 def _end(call: ToolCall) -> str:

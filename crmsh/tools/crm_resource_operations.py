@@ -14,10 +14,10 @@ from crmd.client_errors import ClientError
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from manage.cib_backend import Backend
-from manage.status.model import ResourceView
-from manage.status.reader import read_status
-from manage.status.result_codes import status_text
-from manage.status.text_layout import format_timestamp
+from manage.state.status.model import ResourceView
+from manage.state.status.reader import read_status
+from manage.state.status.result_codes import status_text
+from manage.state.status.text_layout import format_timestamp
 from pengine.document.cluster_state import HistoryEntry
 from pengine.local_timezone import process_zone
 from pengine.status.operation_history_order import active_range, sort_entries

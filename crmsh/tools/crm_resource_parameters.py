@@ -10,9 +10,15 @@ from cib.tree.xml import Element, children, descendants, parent_of, without_stat
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.access.secret_masking import shown
-from manage.actions.action_error import ActionError
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.resource_parameters import (
+from manage.cib_backend import Backend
+from manage.common.action_error import ActionError
+from manage.common.option_parser import UsageError
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.change.single_value import check_parameters
+from manage.configuration.editing.resource_references import constraints_of
+from manage.configuration.editing.sections import RESOURCES
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.resource_parameters import (
     SET_TAGS,
     Written,
     delete_parameter,
@@ -21,12 +27,6 @@ from manage.actions.resource_parameters import (
     get_parameter,
     set_parameter,
 )
-from manage.change.single_value import check_parameters
-from manage.cib_backend import Backend
-from manage.common.option_parser import UsageError
-from manage.configuration.resource_references import constraints_of
-from manage.configuration.sections import RESOURCES
-from manage.configuration.working_copy import WorkingCopy
 from pengine.constants import CLONE
 from pengine.limits import SchedulerLimitError
 from pengine.local_timezone import process_zone

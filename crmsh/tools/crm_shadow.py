@@ -21,12 +21,12 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.tool_error import Failure
-from manage.change.raw_requests import apply_requests
 from manage.cib_backend import Backend, BackendError
-from manage.cib_patch_formatting import patch_lines
 from manage.common.error_conversion import file_errors_as_failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
 from manage.common.xml_result import finish
+from manage.configuration.change.raw_requests import apply_requests
+from manage.configuration.versions.cib_patch_formatting import patch_lines
 
 _Q, _C, _A = "Queries", "Commands", "Additional options"
 TOOL = Tool(

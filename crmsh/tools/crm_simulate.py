@@ -21,16 +21,16 @@ from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
 from manage.common.compression import packed, read_file
 from manage.common.text_files import piped
-from manage.simulation.attributes_and_failures import Details
-from manage.simulation.event_injection import inject
-from manage.simulation.input_cib import read_document
-from manage.simulation.placement_explanation import explain
-from manage.simulation.scheduler_profiling import profile
-from manage.simulation.status_updates import write_changes
-from manage.simulation.text_output import TextWriter
-from manage.simulation.transition_summary import summarize
-from manage.simulation.xml_output import XmlWriter
-from manage.status.reader import simulation_status
+from manage.state.simulation.attributes_and_failures import Details
+from manage.state.simulation.event_injection import inject
+from manage.state.simulation.input_cib import read_document
+from manage.state.simulation.placement_explanation import explain
+from manage.state.simulation.scheduler_profiling import profile
+from manage.state.simulation.status_updates import write_changes
+from manage.state.simulation.text_output import TextWriter
+from manage.state.simulation.transition_summary import summarize
+from manage.state.simulation.xml_output import XmlWriter
+from manage.state.status.reader import simulation_status
 from pengine.document.cluster_state import ClusterState
 from pengine.gc_pause import paused_gc
 from pengine.graph import Graph

@@ -5,7 +5,7 @@ from __future__ import annotations
 from crmsh.invocation.tool_runner import Tool
 from ipc.text.integer_parsing import is_number
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
-from manage.simulation.injected_events import (
+from manage.state.simulation.injected_events import (
     ACTIVATING,
     FAILING,
     GRANTING,

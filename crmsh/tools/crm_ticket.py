@@ -8,13 +8,13 @@ from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
-from manage.actions.tickets import change_ticket, delete_ticket_state
 from manage.cib_backend import Backend
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
 from manage.common.xml_result import XmlTag
-from manage.status.text_layout import format_timestamp
-from manage.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
+from manage.geo_tickets.ticket_changes import change_ticket, delete_ticket_state
+from manage.geo_tickets.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
+from manage.state.status.text_layout import format_timestamp
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"
 TOOL = Tool(

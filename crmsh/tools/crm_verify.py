@@ -16,12 +16,12 @@ from manage.cib_backend import Backend
 from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option
-from manage.configuration.crm_verify_checks import FAILING_WARNINGS, further_reports
-from manage.configuration.pacemaker_verify_messages import classic_lines
-from manage.configuration.resources_check import check_resources
-from manage.configuration.values_check import INVALID_VALUE
-from manage.configuration.verify import verify_cib
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.crm_verify_checks import FAILING_WARNINGS, further_reports
+from manage.configuration.checks.pacemaker_verify_messages import classic_lines
+from manage.configuration.checks.resources_check import check_resources
+from manage.configuration.checks.values_check import INVALID_VALUE
+from manage.configuration.checks.verify import verify_cib
+from manage.configuration.editing.working_copy import WorkingCopy
 
 TOOL = Tool(
     "crm_verify",

@@ -10,7 +10,7 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError
-from manage.status.reader import read_status
+from manage.state.status.reader import read_status
 
 TOOL = Tool(
     "crmadmin",

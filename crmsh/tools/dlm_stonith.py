@@ -26,7 +26,7 @@ from crmsh.tools.heartbeat_status import ask_heartbeat
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.option_parser import REQUIRED, Option, UsageError
-from manage.status.reader import read_status
+from manage.state.status.reader import read_status
 
 TOOL = Tool(
     "dlm_stonith",

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 
-from host.joining import node_service_control
-from host.joining.node_removal import leave_cluster
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
+from manage.nodes.joining import node_service_control
+from manage.nodes.joining.node_removal import leave_cluster
 
 
 def main() -> int:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import sys
 
-from host.joining.ca_distribution import fetch
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from manage.cib_backend import LiveBackend
+from manage.nodes.joining.ca_distribution import fetch
 
 
 def main() -> int:

@@ -12,10 +12,10 @@ from crmsh.invocation.cib_selection import live_backend, open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.heartbeat_takeover import Share, give_away, held, take_over
 from manage.cib_backend import own_name
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.heartbeat_takeover import Share, give_away, held, take_over
 
 Move = Callable[[WorkingCopy, Share, str], list[str]]
 

@@ -6,8 +6,8 @@ import sys
 
 from crmd.health_report import HealthRun
 from crmsh.tools.json_queries import run_background_job
-from host.health.findings_for_clients import run_in_background
 from manage.cib_backend import LiveBackend
+from manage.health.findings_for_clients import run_in_background
 
 SECONDS_MAX = 200
 """The process's own time limit, in case the controller, which has a shorter timeout, has died."""

@@ -8,13 +8,13 @@ from pathlib import Path
 from crmd.remote_access.remote_node_certificates import is_remote_machine
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from heartbeat.systemd_unit import SYSTEMD
-from host.install import system_setup
-from host.install.installed_paths import package_home
-from host.install.system_files import CONSOLE, REMOTE
-from host.joining import invitation_control, node_service_control, remoted_control
 from ipc import entry_points, exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.programs import run_program, systemctl
+from manage.installation.system import system_setup
+from manage.installation.system.installed_paths import package_home
+from manage.installation.system.system_files import CONSOLE, REMOTE
+from manage.nodes.joining import invitation_control, node_service_control, remoted_control
 
 _ARBITER = "heartbeat-arbiter.service"
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 import sys
 from typing import cast
 
-from host.joining.invitation import Kind
-from host.joining.listener import serve_invitation
 from ipc import exit_codes
 from ipc.files.descriptors import redirect_to_null
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure, format_os_error
+from manage.nodes.joining.invitation import Kind
+from manage.nodes.joining.listener import serve_invitation
 
 
 def main(arguments: list[str]) -> int:

@@ -3,8 +3,8 @@
 import sys
 
 from crmsh.tools.json_queries import read_query, run_inspection
-from host.health.service_files.items import MachineQuestion
-lazy from host.health.service_files.baselines import answer
+from manage.resources.service_files.items import MachineQuestion
+lazy from manage.resources.service_files.baselines import answer
 
 
 def main() -> None:

@@ -13,9 +13,9 @@ from ipc.version import VERSION
 from manage.common.option_parser import FEATURES, FOLLOWED_RELEASE, REQUIRED, VERSION_LINE, Option, UsageError
 
 if TYPE_CHECKING:
-    from host.joining import node_service_control
+    from manage.nodes.joining import node_service_control
 else:
-    node_service_control = on_demand("host.joining.node_service_control", preload=False)
+    node_service_control = on_demand("manage.nodes.joining.node_service_control", preload=False)
 
 TOOL = Tool(
     "pacemakerd",

@@ -9,8 +9,8 @@ import msgspec
 from crmd.client import ClientError
 from crmd.remote_messages import Inspect
 from ipc.transport.safe_decoding import from_json
-from manage.actions.node_inspection import inspect_machine
-from manage.actions.remote_node_requests import JoinedMachine
+from manage.nodes.remote_execution.node_inspection import inspect_machine
+from manage.nodes.remote_execution.remote_node_requests import JoinedMachine
 
 
 def main() -> None:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
-from host.log_rotation import reopen_logs
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from manage.installation.log_rotation import reopen_logs
 
 TOOL = Tool(
     "pacekeeper reopen-logs",

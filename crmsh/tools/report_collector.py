@@ -22,22 +22,22 @@ from crmd.incidents.storage import DIRECTORY, IncidentFiles
 from crmsh.invocation import preferences
 from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
-from host.corosync import local_corosync, log_reading
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.programs import ProgramError, run_program
 from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import packed, read_at_most
-from manage.history.log_entry import TimestampParser
-from manage.history.log_files import lines_of_file, with_rotated
-from manage.history.log_line_splitting import read_lines
-from manage.history.log_locations import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
-from manage.history.scheduler_inputs import saved_inputs
-from manage.report import agent_traces
-from manage.report.report_options import ReportRequest
-from manage.report.secret_masking import Masking
-from manage.text_diff import configuration_text
+from manage.configuration.editing.text_diff import configuration_text
+from manage.stack.corosync import local_corosync, log_reading
+from manage.state.history.log_entry import TimestampParser
+from manage.state.history.log_files import lines_of_file, with_rotated
+from manage.state.history.log_line_splitting import read_lines
+from manage.state.history.log_locations import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
+from manage.state.history.scheduler_inputs import saved_inputs
+from manage.support_report import agent_traces
+from manage.support_report.report_options import ReportRequest
+from manage.support_report.secret_masking import Masking
 from pengine.local_timezone import process_zone
 
 SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")

@@ -11,13 +11,13 @@ from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
-from manage.agents.agent_process import LocalAgentResult, run_agent_locally
-from manage.agents.manual_operations import TIMEOUT_MS, UNNAMED, format_operation_result, operation_of
 from manage.cib_backend import Backend
 from manage.common.durations import seconds
 from manage.common.option_parser import UsageError, named_values
-from manage.language.agent_names import find_agent
-from manage.status.resource_location import places_of
+from manage.configuration.language.agent_names import find_agent
+from manage.resources.agents.agent_process import LocalAgentResult, run_agent_locally
+from manage.resources.agents.manual_operations import TIMEOUT_MS, UNNAMED, format_operation_result, operation_of
+from manage.state.status.resource_location import places_of
 
 ACTIONS = {
     "validate": "validate-all",

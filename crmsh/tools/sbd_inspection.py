@@ -8,7 +8,7 @@ import msgspec
 
 from crmd.client import Client
 from ipc.transport.safe_decoding import from_json
-from manage.actions.sbd_inspection import inspect_locally
+from manage.fencing.sbd.inspection.sbd_inspection import inspect_locally
 
 
 def main() -> None:

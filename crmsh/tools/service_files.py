@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 
 from crmsh.tools.json_queries import read_query, run_inspection
-from host.health.service_files.items import Question
 from ipc.size_limits import INSPECTION_BYTES_MAX
-lazy from host.health.service_files.examination import answer
+from manage.resources.service_files.items import Question
+lazy from manage.resources.service_files.examination import answer
 
 
 def main() -> None:

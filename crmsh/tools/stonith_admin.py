@@ -21,30 +21,30 @@ from ipc import exit_codes
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import read_copy
-from manage.actions.fence_device_queries import query_devices
-from manage.actions.fence_node import request_fencing
-from manage.agents.metadata import agent_types, as_device, run_fence_agent
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.option_parser import OPTIONAL, REQUIRED, Option, UsageError, named_values
 from manage.common.xml_result import XmlTag
-from manage.configuration.fencing_check import watchdog_nodes
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.controller_status import fencing_views
-from manage.status.fencing_text import fencing_line
-from manage.status.model import FencingView
-from manage.status.text_layout import format_timestamp
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.checks.fencing_check import watchdog_nodes
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.fencing.devices.fence_device_queries import query_devices
+from manage.fencing.devices.fence_node import request_fencing
+from manage.resources.agents.metadata import agent_types, as_device, run_fence_agent
+from manage.state.status.controller_status import fencing_views
+from manage.state.status.fencing_text import fencing_line
+from manage.state.status.model import FencingView
+from manage.state.status.text_layout import format_timestamp
 from stonith.device_query import Question
 from stonith.host_mapping import may_fence
 from stonith.messages import NO_DEVICE, TIMED_OUT
 
 if TYPE_CHECKING:
-    from manage.actions import fence_registration
-    from manage.status import json_html_output
+    from manage.fencing.devices import fence_registration
+    from manage.state.status import json_html_output
 else:
-    fence_registration = on_demand("manage.actions.fence_registration")
-    json_html_output = on_demand("manage.status.json_html_output")
+    fence_registration = on_demand("manage.fencing.devices.fence_registration")
+    json_html_output = on_demand("manage.state.status.json_html_output")
 
 _C, _R, _Q, _O = "Commands", "Registration (stored in the configuration)", "Queries", "Options"
 _HELP_GROUPS = tuple(f"--help-{group}" for group in ("definition", "queries", "fence", "additional", "output"))

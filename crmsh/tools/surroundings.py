@@ -11,17 +11,17 @@ import msgspec
 
 from cib.document import Document
 from crmsh.tools.json_queries import run_inspection
-from host.health.failover.node_facts import Scope
-from host.health.observation import Observation
 from ipc.lazy_import import skip_package_init
 from ipc.transport.safe_decoding import from_json
 from manage.cib_backend import LiveBackend, own_name
+from manage.health.failover_readiness.node_facts import Scope
+from manage.health.node_checks.observation import Observation
 from pengine.local_timezone import process_zone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 from pengine.working_set.nodes import find_node
-lazy from host.health.failover.local_checks import check_local_node
-lazy from host.health.local_inspection import inspect_local_node
+lazy from manage.health.failover_readiness.local_checks import check_local_node
+lazy from manage.health.node_checks.local_inspection import inspect_local_node
 
 SECONDS_MAX = 20
 """The time limit, so that a hung disk does not delay the other results."""

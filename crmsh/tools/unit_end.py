@@ -3,7 +3,7 @@
 import os
 import sys
 
-from host.install import unit_stop_hooks
+from manage.installation.system import unit_stop_hooks
 
 
 def main(unit: str) -> None:

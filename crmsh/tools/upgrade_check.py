@@ -7,12 +7,12 @@ import time
 
 from crmsh.invocation.json_output import json_text
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
-from host.health.upgrade.local_check import check_local_upgrade
-from host.health.upgrade.on_nodes import UpgradeFindings, obstacles, require_root
 from ipc import exit_codes
 from manage.cib_backend import LiveBackend
 from manage.common.option_parser import Option
-from manage.status.display_words import finding_lines
+from manage.installation.upgrade_check.local_check import check_local_upgrade
+from manage.installation.upgrade_check.on_nodes import UpgradeFindings, obstacles, require_root
+from manage.state.status.display_words import finding_lines
 
 TOOL = Tool(
     "pacekeeper upgrade-check",

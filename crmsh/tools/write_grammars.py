@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from host.install import cib_schemas
+from manage.installation.system import cib_schemas
 
 if __name__ == "__main__":
     cib_schemas.write(Path(sys.argv[1]))

@@ -7,8 +7,8 @@ from cib.values.xpath_literal import literal
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from ipc import exit_codes
-from manage.actions.cleanup_targets import known_node
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.cleanup_targets import known_node
 
 __all__ = ["elements_at", "literal", "named_node"]
 

@@ -8,9 +8,9 @@ from importlib import import_module
 from typing import NoReturn
 
 from crmsh.invocation.tool_runner import exit_quickly, run_main
-from host.commands import COMMANDS, HOST_COMMANDS, LAB_COMMANDS, TOOLS
 from ipc import exit_codes
 from ipc.version import VERSION
+from manage.installation.commands import COMMANDS, HOST_COMMANDS, LAB_COMMANDS, TOOLS
 
 GC_THRESHOLD = 50_000
 """The garbage collection threshold. Most commands exit before they reach it."""

@@ -15,15 +15,15 @@ from crmsh.invocation import tool_runner
 from crmsh.warm import worker_pool
 from crmsh.warm.process_attributes import ProcessAttributes
 from crmsh.warm.worker import Main, handle_call
-from host.commands import WARM_TOOLS
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import import_deferred_modules
 from ipc.log.rotation import follow_rotation
 from ipc.system.process_priority import reset_priority
+from manage.installation.commands import WARM_TOOLS
 
 MODULES = (
-    "cib.patches.diff", "crmd.client", "manage.status.resource_location", "manage.status.text",
-    "manage.status.xml_output",
+    "cib.patches.diff", "crmd.client", "manage.state.status.resource_location", "manage.state.status.text",
+    "manage.state.status.xml_output",
 )  # fmt: skip
 """Modules that the tools import lazily, preloaded here."""
 READY = 2

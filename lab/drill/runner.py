@@ -24,7 +24,7 @@ from lab.simulator.world import BOOT_OFFSET_MS, World
 from manage.common.durations import human_duration
 from manage.drill.failover_forecast import abbreviated_list
 from manage.drill.random_messages import Played
-from manage.simulation.placement_explanation import describe_causes, remedies_for
+from manage.state.simulation.placement_explanation import describe_causes, remedies_for
 from pengine.constants import CLONE
 from pengine.explain.availability_types import Service, ServicePart
 from pengine.explain.explanation_types import PartView

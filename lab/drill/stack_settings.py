@@ -10,11 +10,11 @@ from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.protocol_timeouts import watchdog_timeout_ms
-from host.joining import initial_config
-from host.joining.messages import Interface
 from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.scenario import WATCHDOGS, Scenario
 from manage.drill.random_messages import Request
+from manage.nodes.joining import initial_config
+from manage.nodes.joining.messages import Interface
 
 _PATH = Path("ha.cf")
 

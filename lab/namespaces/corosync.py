@@ -16,8 +16,8 @@ from heartbeat.config.ha_cf_directives import IGNORED_WITH_COROSYNC
 from heartbeat.corosync.runtime_config import CONFIGURATION
 from heartbeat.corosync.timeouts import with_token
 from heartbeat.messages import Engine
-from host.corosync import node_list
 from lab.namespaces.node import LabError, Node
+from manage.stack.corosync import node_list
 
 ENGINE_VARIABLE = "PACEKEEPER_LAB_ENGINE"
 """The environment variable that selects the default cluster stack of a lab."""

@@ -128,7 +128,7 @@ class Lab:
         self._watcher.start()
         self.client = Node(CLIENT, CLIENT_ADDRESS, directory / "client", self._switch, "p-client")
         self.device_host = Node("devices", DEVICE_HOST_ADDRESS, directory / "device-host", self._switch, DEVICE_PORT)
-        """The machine that runs the simulators of `lab.testbed.bmcs`. It is off until they start."""
+        """The machine that runs the simulators of `tests.drivers.testbed.bmcs`. It is off until they start."""
 
     @classmethod
     def create(cls, names: Sequence[str], kind: type[Node] = Node, *, engine: Engine | None = None) -> Lab:

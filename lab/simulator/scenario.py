@@ -97,7 +97,7 @@ LINEARIZABILITY_SEEDS = range(25 * FIRST_WITH_MISBEHAVIOUR, 26 * FIRST_WITH_MISB
 """The seeds with short fault storms and concurrent CIB clients."""
 
 COMBINED = range(26 * FIRST_WITH_MISBEHAVIOUR, 27 * FIRST_WITH_MISBEHAVIOUR)
-"""The seeds of the campaign, which draw all features independently: see `lab.simulator.combined`."""
+"""The seeds of the campaign, which draw all features independently: see `tests.drivers.simulator.combined`."""
 
 DISK_COPY_SEEDS = range(27 * FIRST_WITH_MISBEHAVIOUR, 28 * FIRST_WITH_MISBEHAVIOUR)
 """The seeds that add `DISK_COPIES` to the general faults, on either cluster stack."""

@@ -9,8 +9,8 @@ from msgspec import Struct
 from manage.drill.failover_forecast import Forecaster
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.forecast_regressions import answer_of, describe_regression
-from manage.effects.prediction import PredictedEffects
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.command_outcomes.prediction import PredictedEffects
+from manage.state.simulation.cluster_plan import ClusterPlan
 
 
 class NewRisk(Struct, frozen=True):

@@ -18,7 +18,7 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from cib.values.scalars import node_name_key
 from manage.common.suggested_fix import Remedy, advise
-from manage.configuration.fencing_check import devices_for, unreached_nodes
+from manage.configuration.checks.fencing_check import devices_for, unreached_nodes
 from manage.drill import remediation_advice
 from manage.drill.failover_simulation import (
     ACTIVATING,
@@ -30,11 +30,11 @@ from manage.drill.failover_simulation import (
 from manage.drill.forecast_inputs import Evidence, operations_in_status
 from manage.drill.quorum import TWO_NODES
 from manage.drill.recovery_time_estimates import Durations, observed_timeline
-from manage.replication.promotable_instances import running_instances
-from manage.replication.replica_sync_state import Sync, judge_replicas
-from manage.simulation.placement_explanation import describe_causes, remedies_for
-from manage.status.failover_readiness import start_risks
-from manage.status.health_finding import RISK, WELL, WRONG
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.resources.replication.promotable_instances import running_instances
+from manage.resources.replication.replica_sync_state import Sync, judge_replicas
+from manage.state.simulation.placement_explanation import describe_causes, remedies_for
+from manage.state.status.failover_readiness import start_risks
 from pengine.document.cluster_state import ClusterState
 from pengine.explain.availability_types import ServicePart
 from pengine.explain.explanation_types import PartView, Reason

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from cib.tree.xml import finder, to_line
 from cib.values.attribute_names import FailureName, base_name
 from cib.values.version import VERSION_ATTRIBUTES
-from manage.effects.prediction import PredictedEffects
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.command_outcomes.prediction import PredictedEffects
+from manage.state.simulation.cluster_plan import ClusterPlan
 from pengine.document.cluster_state import EMPTY_BLOCK, ClusterState, ResourceDefinition
 
 _RUNNING = (0, 8)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import PROMOTION_SCORE, base_name
 from crmd.recorded.transition_actions import jobs_max
-from manage.simulation.transition_loop import all_succeed, transitions, with_changes
+from manage.state.simulation.transition_loop import all_succeed, transitions, with_changes
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.document.cluster_state import ClusterState, NodeStatus, ResourceHistory
 from pengine.document.constraints import LocationDefinition

@@ -10,16 +10,16 @@ from msgspec.structs import replace
 from cib.configuration import voters
 from cib.document import Document
 from ipc.system.waiting import wait_for
-from manage.actions import cluster_lock
-from manage.actions.fence_device_checks import FencingTest
-from manage.actions.fence_node import fence_now
-from manage.actions.procedure import ProcedureContext, ProcedureError, settle
 from manage.cib_backend import Backend, own_name
 from manage.drill.failover_forecast import Fate, Forecaster, promotion_risk
 from manage.drill.forecast_inputs import Evidence, gather
 from manage.drill.live.preflight import loss_objections, unmanaged_objections
 from manage.drill.recovery_time_estimates import observed_timeline
-from manage.status.service_status import read_status_with_services
+from manage.fencing.devices.fence_device_checks import FencingTest
+from manage.fencing.devices.fence_node import fence_now
+from manage.procedures import cluster_lock
+from manage.procedures.procedure import ProcedureContext, ProcedureError, settle
+from manage.state.status.service_status import read_status_with_services
 from stonith.device import Device, is_same_node
 from stonith.fence_race import DeviceSpeed
 

@@ -22,12 +22,12 @@ from crmd.messages import Disks, FencingChecked
 from heartbeat.messages import Status
 from ipc.files.node_directories import NodeDirectories, other_corosync_conf
 from ipc.system.node_name import local_node_name
-from manage.actions.run_on_nodes import map_nodes
 from manage.cib_backend import Backend
 from manage.drill.quorum import Votes, corosync_votes
-from manage.replication.replica_sync_state import Reading
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.model import FencingView
+from manage.nodes.remote_execution.run_on_nodes import map_nodes
+from manage.resources.replication.replica_sync_state import Reading
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.model import FencingView
 from pengine.working_set.cluster_model import Cluster
 from stonith.agent_metadata import FenceAgentMetadata, MetadataError, parse_metadata
 lazy from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
@@ -35,10 +35,10 @@ lazy from heartbeat.config.corosync_conf import BadConf, parse
 lazy from heartbeat.config.ha_cf import read_ha_cf
 lazy from heartbeat.corosync import config_files, library_bindings
 lazy from heartbeat.corosync.timeouts import read_timeouts
-lazy from manage.actions.sbd import longest_wait
-lazy from manage.history.incidents import decode_incidents
-lazy from manage.replication.state_collection import query_instances
-lazy from manage.status.controller_status import fencing_views
+lazy from manage.fencing.sbd.inspection.disks_and_daemons import longest_wait
+lazy from manage.resources.replication.state_collection import query_instances
+lazy from manage.state.history.incidents import decode_incidents
+lazy from manage.state.status.controller_status import fencing_views
 
 
 class Evidence(Struct, frozen=True):

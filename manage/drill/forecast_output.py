@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from ipc.text.formatting import align_columns
 from manage.common.durations import human_duration
 from manage.drill.failover_forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
-from manage.replication.replica_sync_state import Sync
-from manage.status.health_finding import RISK, SEVERITIES, WELL, WRONG
+from manage.health.findings.health_finding import RISK, SEVERITIES, WELL, WRONG
+from manage.resources.replication.replica_sync_state import Sync
 
 HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
 SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")

@@ -24,15 +24,15 @@ from manage.common.durations import human_duration
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import LEVELS, Forecaster, Loss, abbreviated_list
 from manage.drill.forecast_inputs import Evidence
-from manage.history.cib_versions import (
+from manage.health.findings.health_finding import WELL, WRONG
+from manage.state.history.cib_versions import (
     ArchivedVersion,
     archived_versions_in,
     changes_between,
     configuration_in,
     read_cib_header,
 )
-from manage.history.log_file_handle import stored_file_at
-from manage.status.health_finding import WELL, WRONG
+from manage.state.history.log_file_handle import stored_file_at
 from pengine.local_timezone import process_zone
 
 TRACED_MAX = 3

@@ -15,9 +15,9 @@ from crmd.incidents.operation_timings import Timed, newest
 from crmd.recorded.transition_actions import meta
 from crmd.remote_messages import emptied_ms, silence_ms
 from heartbeat.messages import ClusterSettings
-from manage.configuration.fencing_timeline import timeline_of
 from manage.drill.failover_simulation import is_fencing
 from manage.drill.forecast_inputs import Evidence
+from manage.fencing.devices.fencing_timeline import timeline_of
 from pengine.graph import RSC_OP, Action
 from pengine.working_set.cluster_model import Cluster
 from stonith.device import Device, is_same_node

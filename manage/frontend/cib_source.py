@@ -23,14 +23,14 @@ from ipc.tool_error import Failure
 from manage.cib_backend import Backend, FileBackend
 from manage.common.compression import read_file
 from manage.common.error_conversion import file_errors_as_failure
-from manage.history.log_locations import HistorySource, NodeLogs, open_source
-from manage.history.scheduler_inputs import saved_input, saved_inputs
-from manage.status.background_health_results import A_FILE
-from manage.status.cib_patch_events import News
-from manage.status.controller_status import ControllerStatus
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_finding import Finding
-from manage.status.replication_status import ReplicaStatus
+from manage.health.findings.background_health_results import A_FILE
+from manage.health.findings.health_finding import Finding
+from manage.state.history.log_locations import HistorySource, NodeLogs, open_source
+from manage.state.history.scheduler_inputs import saved_input, saved_inputs
+from manage.state.status.cib_patch_events import News
+from manage.state.status.controller_status import ControllerStatus
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.replication_status import ReplicaStatus
 from pengine.document.cluster_state import ClusterState as EngineState
 from pengine.explain.availability_types import Service
 from pengine.local_timezone import process_zone

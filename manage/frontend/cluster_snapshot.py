@@ -13,33 +13,33 @@ from cib.document import Document
 from cib.values.validation_reports import Report
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.move_constraints import leftovers
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
-from manage.configuration.verify import verify
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.verify import verify
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.drill.failover_forecast import Forecaster, promotion_risk
 from manage.drill.forecast_inputs import Evidence, with_ha_cf
 from manage.frontend.cib_source import ClusterOrigin, ConnectionStatus, LoadedCib
 from manage.frontend.health_assessment import Assessment
-from manage.replication.replica_sync_state import Sync
-from manage.simulation.cluster_plan import ClusterPlan
-from manage.simulation.inactive_resources import explain_inactive
-from manage.simulation.placement_explanation import remedies_for
-from manage.simulation.transition_steps import PlannedStep, planned_steps
-from manage.simulation.transition_summary import TransitionSummary, summarize
-from manage.status.acl_filtered import mark_hidden
-from manage.status.background_health_results import A_FILE, LiveResults, current_replicas, still_current
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health import findings_from_status
-from manage.status.health_finding import Finding
-from manage.status.last_known_nodes import add_last_known_nodes
-from manage.status.model import ClusterStatus
-from manage.status.reader import quick_status, status_in, status_with_history
-from manage.status.replication_status import ReplicaStatus
-from manage.status.service_status import run_scheduler
-from manage.status.stopped_resources import names_to_explain
+from manage.health.findings.background_health_results import A_FILE, LiveResults, current_replicas, still_current
+from manage.health.findings.health import findings_from_status
+from manage.health.findings.health_finding import Finding
+from manage.resources.operations.move_constraints import leftovers
+from manage.resources.replication.replica_sync_state import Sync
+from manage.state.simulation.cluster_plan import ClusterPlan
+from manage.state.simulation.inactive_resources import explain_inactive
+from manage.state.simulation.placement_explanation import remedies_for
+from manage.state.simulation.transition_steps import PlannedStep, planned_steps
+from manage.state.simulation.transition_summary import TransitionSummary, summarize
+from manage.state.status.acl_filtered import mark_hidden
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.last_known_nodes import add_last_known_nodes
+from manage.state.status.model import ClusterStatus
+from manage.state.status.reader import quick_status, status_in, status_with_history
+from manage.state.status.replication_status import ReplicaStatus
+from manage.state.status.service_status import run_scheduler
+from manage.state.status.stopped_resources import names_to_explain
 from pengine.document.cluster_state import ClusterState
 from pengine.document.constraints import LocationDefinition
 from pengine.explain.explanation_types import Explanation

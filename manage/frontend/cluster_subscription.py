@@ -55,8 +55,7 @@ from ipc.transport import unix_sockets
 from manage.frontend.cib_source import ConnectionStatus, LoadedCib, Outlined
 from manage.frontend.health_assessment import Assessment
 from manage.frontend.page_render_thread import PageThread
-from manage.history.incidents import decode_incidents
-from manage.status.background_health_results import (
+from manage.health.findings.background_health_results import (
     NO_DC,
     decode_failover,
     decode_replication,
@@ -64,9 +63,10 @@ from manage.status.background_health_results import (
     findings_in,
     not_run,
 )
-from manage.status.cib_subscription import CibSubscription
-from manage.status.controller_status import ControllerStatus, fencing_views
-from manage.status.health_finding import Finding
+from manage.health.findings.health_finding import Finding
+from manage.state.history.incidents import decode_incidents
+from manage.state.status.cib_subscription import CibSubscription
+from manage.state.status.controller_status import ControllerStatus, fencing_views
 from pengine.explain.availability_types import Service
 from pengine.local_timezone import process_zone
 

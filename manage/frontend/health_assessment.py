@@ -8,16 +8,16 @@ from typing import Protocol
 from cib.document import Document
 from cib.values.validation_reports import Report
 from crmd.messages import Divergence
-from manage.actions.move_constraints import MoveConstraint
-from manage.simulation.inactive_resources import InactiveReason
-from manage.status.background_health_results import LiveResults
-from manage.status.health_finding import Finding
-from manage.status.model import ClusterStatus
+from manage.health.findings.background_health_results import LiveResults
+from manage.health.findings.health_finding import Finding
+from manage.resources.operations.move_constraints import MoveConstraint
+from manage.state.simulation.inactive_resources import InactiveReason
+from manage.state.status.model import ClusterStatus
 from pengine.working_set.cluster_model import Cluster
 
 
 class Assessment(Protocol):
-    """The interface of the module `host.health.assessment`, which is in a higher layer."""
+    """The interface of the module `manage.health.assessment`, which is in a higher layer."""
 
     def results_for_file(self, document: Document, status: ClusterStatus) -> LiveResults: ...
 

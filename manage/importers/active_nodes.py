@@ -12,14 +12,14 @@ from functools import partial
 from msgspec import Struct, field
 
 from ipc.system.waiting import wait_for
-from manage.actions.edit_configuration import edit
-from manage.actions.move_constraints import ban, lift_ban
 from manage.cib_backend import Backend
 from manage.common.option_parser import UsageError
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.edit_configuration import edit
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.apply import run_tests
 from manage.importers.proposal import MigratedService, PreviewNote, Verdict
-from manage.status.service_status import read_status_with_services
+from manage.resources.operations.move_constraints import ban, lift_ban
+from manage.state.status.service_status import read_status_with_services
 
 START_LIMIT_S = 120
 

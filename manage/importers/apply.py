@@ -6,13 +6,13 @@ from collections.abc import Sequence
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.run_on_nodes import command_error_text, put_file, run_on
-from manage.configuration.load_files import parse_text
-from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import kind_with_article
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.load_files import parse_text
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.sections import kind_with_article
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import Monitor, Node, Properties, RawXml
 from manage.importers.proposal import NodeFile, Proposal, Requirement
-from manage.language.parsed_objects import Monitor, Node, Properties, RawXml
+from manage.nodes.remote_execution.run_on_nodes import command_error_text, put_file, run_on
 from ocf.lib.run_program import SYSTEM_PATH
 
 _ASK_S = _PUT_S = 60

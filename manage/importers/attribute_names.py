@@ -6,7 +6,7 @@ import re
 
 from cib.document import Document
 from cib.typed_views.transient_node_attributes import may_affect_scheduling
-from manage.configuration.value_owners import is_cluster_attribute
+from manage.configuration.editing.value_owners import is_cluster_attribute
 
 _RULE_WORDS = ("rule", "and", "or", "date", "defined", "not_defined", "inf", "infinity", "mandatory", "advisory")
 _OTHER_NAMES = ("probe_complete", "pingd", "red", "yellow", "green")

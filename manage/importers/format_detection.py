@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.cman import importer as cman
 from manage.importers.keepalived import importer as keepalived
 from manage.importers.proposal import NotImported, Place, Proposal, Source

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers import active_nodes
 from manage.importers.apply import apply_proposal, put_files, unmet_requirements
 from manage.importers.format_detection import propose

@@ -5,12 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
-from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import kind_with_article, resource_default_names
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.line_continuation import logical_lines
-from manage.language.parse import parse_line
-from manage.language.parsed_objects import (
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.sections import kind_with_article, resource_default_names
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.line_continuation import logical_lines
+from manage.configuration.language.parse import parse_line
+from manage.configuration.language.parsed_objects import (
     AttributeSet,
     Bundle,
     Colocation,

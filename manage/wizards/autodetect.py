@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from ipc.system.linux_distribution import this_family
-from manage.actions.run_on_nodes import is_local_node
-from manage.actions.sbd import power_timeout_for_disks
+from manage.fencing.sbd.inspection.disks_and_daemons import power_timeout_for_disks
+from manage.nodes.remote_execution.run_on_nodes import is_local_node
 
 ROOT = Path("/")
 _SETTING = re.compile(r"^\s*(\w+)\s*=?\s*(?:'([^']*)'|([^\s#]+))", re.MULTILINE)

@@ -17,15 +17,15 @@ from cib.configuration import cluster_options
 from cib.values.scalars import boolean_or
 from crmd.recorded.fencer_adapter import devices_of
 from ipc.system.linux_distribution import this_family
-from manage.actions.new_secrets import can_store_secrets
-from manage.actions.node_addresses import has_address
-from manage.actions.procedure import ProcedureError
-from manage.actions.resource_roles import find_unmanaged
-from manage.actions.run_on_nodes import is_local_node, run_everywhere, run_on, script
 from manage.cib_backend import Backend, LiveBackend
-from manage.configuration.fencing_check import unreached_nodes
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes, node_is_online
+from manage.configuration.checks.fencing_check import unreached_nodes
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.remote_execution.node_addresses import has_address
+from manage.nodes.remote_execution.run_on_nodes import is_local_node, run_everywhere, run_on, script
+from manage.procedures.procedure import ProcedureError
+from manage.resources.operations.resource_roles import find_unmanaged
+from manage.resources.secrets.new_secrets import can_store_secrets
+from manage.state.status.queries import active_nodes, node_is_online
 from manage.wizards.drbd_record import SetupRecord, read_record, require_overwritable
 from manage.wizards.drbd_request import DrbdRequest
 from ocf.lib.mounts import is_within, parse_mountinfo

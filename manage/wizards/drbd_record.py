@@ -9,10 +9,10 @@ import msgspec
 from msgspec import Struct
 
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.procedure import ProcedureError
-from manage.actions.run_on_nodes import run_everywhere, script
-from manage.actions.shared_disks import require_blank, require_unused
 from manage.common.atomic_files import write_atomically
+from manage.fencing.sbd.inspection.shared_disks import require_blank, require_unused
+from manage.nodes.remote_execution.run_on_nodes import run_everywhere, script
+from manage.procedures.procedure import ProcedureError
 from manage.wizards.drbd_request import DrbdRequest
 
 # DRBD writes past the page cache of its backing device.

@@ -21,13 +21,20 @@ from ipc import exit_codes
 from ipc.change_intent import intending
 from ipc.system.waiting import wait_for
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal, exclusive, settle
-from manage.actions.run_on_nodes import put_file, require_success, run_everywhere, run_on, script, systemctl
-from manage.actions.temporary_stops import end_temporary_stops, stop_temporarily
-from manage.configuration.working_copy import WorkingCopy
-from manage.replication.drbd import DrbdState, parse_status, status_command
-from manage.status.queries import active_nodes
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.remote_execution.run_on_nodes import (
+    put_file,
+    require_success,
+    run_everywhere,
+    run_on,
+    script,
+    systemctl,
+)
+from manage.procedures.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal, exclusive, settle
+from manage.procedures.temporary_stops import end_temporary_stops, stop_temporarily
+from manage.resources.replication.drbd import DrbdState, parse_status, status_command
+from manage.state.status.queries import active_nodes
 from manage.wizards import drbd_record
 from manage.wizards.drbd_checks import COPY_S, DrbdPlan, handlers, shared_disk_text
 from manage.wizards.drbd_request import DrbdRequest

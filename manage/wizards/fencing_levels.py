@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from cib.configuration import fenceable_nodes, fencing_topology
 from cib.document import Document
 from crmd.recorded.fencer_adapter import devices_of
-from manage.configuration.fencing_check import single_devices
-from manage.language.parsed_objects import FencingLevel, FencingTopology
+from manage.configuration.checks.fencing_check import single_devices
+from manage.configuration.language.parsed_objects import FencingLevel, FencingTopology
 from manage.wizards.arguments import WizardError
 from stonith.topology import UnreadableLevel, levels_for
 

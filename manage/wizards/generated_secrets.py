@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from manage.actions.secrets import Secret
+from manage.resources.secrets.secrets import Secret
 from manage.wizards.arguments import FilledWizard
 
 

@@ -14,9 +14,9 @@ from crmd.client import ClientError
 from ipc import exit_codes
 from ipc.access.secret_masking import masked_text
 from ipc.transport.safe_decoding import from_json
-from manage.actions.node_inspection import inspect_node
-from manage.configuration.postgresql_record import find_record
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.postgresql_record import find_record
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.remote_execution.node_inspection import inspect_node
 from ocf import postgresql
 from ocf.agent import Call
 from ocf.postgres import records

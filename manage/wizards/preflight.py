@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from manage.actions.new_secrets import can_store_secrets
-from manage.actions.resource_parameters import find_resource, set_parameter
 from manage.cib_backend import Backend
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.resource_parameters import find_resource, set_parameter
+from manage.resources.secrets.new_secrets import can_store_secrets
 from manage.wizards.arguments import FilledWizard
 from manage.wizards.postgresql_checks import Checked, check_database
 from manage.wizards.service_checks import check_service_units

@@ -16,7 +16,7 @@ from jinja2.runtime import Context
 
 from cib.catalogue.initial_defaults import RECOVERY_POLICY
 from lrmd.classes.systemd import unit_name
-from manage.language.word_splitting import quote
+from manage.configuration.language.word_splitting import quote
 from manage.wizards.parameter_types import pairs, unit_names
 
 

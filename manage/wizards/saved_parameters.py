@@ -13,11 +13,11 @@ from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.error_conversion import file_errors_as_failure
-from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import configuration_in
-from manage.configuration.undeclared_values import keep_cluster_state
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parsed_objects import ConfigurationObject
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.sections import configuration_in
+from manage.configuration.editing.undeclared_values import keep_cluster_state
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parsed_objects import ConfigurationObject
 from manage.wizards.apply import objects_of
 from manage.wizards.arguments import WizardError, disk_refusals, fill
 from manage.wizards.definition import UnknownWizard, Wizard, all_parameters, load

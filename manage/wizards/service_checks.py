@@ -14,17 +14,17 @@ from crmd.client import ClientError
 from ipc import exit_codes
 from ipc.text.control_characters import printable
 from ipc.transport.safe_decoding import from_json
-from manage.actions.node_inspection import inspect_node
-from manage.actions.resource_parameters import get_parameter
-from manage.actions.run_on_nodes import (
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.remote_execution.node_inspection import inspect_node
+from manage.nodes.remote_execution.run_on_nodes import (
     ClusterTransportUnavailable,
     command_error_text,
     map_nodes,
     script,
     through_cluster,
 )
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.failover_readiness import DataPlace
+from manage.resources.operations.resource_parameters import get_parameter
+from manage.state.status.failover_readiness import DataPlace
 from manage.wizards.parameter_types import split_paths, unit_names
 from manage.wizards.postgresql_checks import Checked
 from manage.wizards.rendering import unit_resources

@@ -2,7 +2,7 @@
 
 from msgspec import Struct
 
-from manage.status.failover_readiness import DataPlace
+from manage.state.status.failover_readiness import DataPlace
 
 
 class UnitQuery(Struct, frozen=True):

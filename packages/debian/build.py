@@ -12,9 +12,9 @@ from pathlib import Path
 
 from contents import DOCUMENTS, HOME, IS_PYTHON_PACKAGED, NAME, PYTHON, Contents, bundled_packages, changes
 
-from host.install import system_setup
 from ipc.system.linux_distribution import DEBIAN
 from ipc.system.programs import run_program
+from manage.installation.system import system_setup
 
 SOURCES = Path(__file__).parent
 

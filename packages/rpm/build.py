@@ -21,13 +21,13 @@ from contents import (
     changes,
 )
 
-from host.commands import COMMANDS
-from host.install import pcs_wrapper
-from host.install.compatibility_units import NAMES
-from host.install.file_diversions import OWN_LIST
-from host.install.installed_paths import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
 from ipc.system.linux_distribution import FEDORA
 from ipc.system.programs import run_program
+from manage.installation.commands import COMMANDS
+from manage.installation.system import pcs_wrapper
+from manage.installation.system.compatibility_units import NAMES
+from manage.installation.system.file_diversions import OWN_LIST
+from manage.installation.system.installed_paths import COMPLETION, DAEMONS_PLACES, GRAMMARS, PAGES, PROGRAMS
 
 _HERE = Path(__file__).parent
 _UNITS = Path("/usr/lib/systemd/system")

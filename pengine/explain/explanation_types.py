@@ -1,7 +1,7 @@
 """Data types for explanations of the scheduler's results.
 
-`pengine.explain.resource_placement` builds an `Explanation`, and `manage.simulation.placement_explanation` renders it
-as text.
+`pengine.explain.resource_placement` builds an `Explanation`, and `manage.state.simulation.placement_explanation`
+renders it as text.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ DEPENDENCY_REASONS = frozenset({"blocked-by", "no-node", "no-partner", "with-now
 class Reason(msgspec.Struct):
     """A machine-readable reason why the scheduler chose a placement or an action.
 
-    `kind` is the type of reason, for which `manage.simulation.explanation_messages` has a message and a suggested fix.
-    `subject` is the related resource, ticket or node. `constraint` is the ID of a constraint or history entry. `detail`
-    holds other data such as scores, and `node` is the node that the reason applies to.
+    `kind` is the type of reason, for which `manage.state.simulation.explanation_messages` has a message and a suggested
+    fix. `subject` is the related resource, ticket or node. `constraint` is the ID of a constraint or history entry.
+    `detail` holds other data such as scores, and `node` is the node that the reason applies to.
     """
 
     kind: str

@@ -17,9 +17,9 @@ from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Bcast
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
-from manage.history.log_locations import open_source
-from manage.language.parse import parse_line
-from manage.language.typo_warnings import warnings_for_object
+from manage.configuration.language.parse import parse_line
+from manage.configuration.language.typo_warnings import warnings_for_object
+from manage.state.history.log_locations import open_source
 from pengine.document.operation_history import _history_entry
 
 REPORT = ("outage/ha-log.txt", "outage/n1/ha-log.txt", "outage/n1/pengine/pe-input-1", "outage/n2/journal.log")

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from host.commands import COMMANDS
+from manage.installation.commands import COMMANDS
 
 _CLIENT = """#!{python} -IS
 import _socket, os, sys
@@ -31,10 +31,10 @@ os._exit((link.recv(1) or b"\\xff")[0])
 """
 _LENGTH_BYTES = 4
 _PRELOADED = (
-    "cib.operations", "cib.patches.diff", "manage.change.operation", "manage.configuration.verify",
-    "crmsh.tools.crm_simulate", "manage.language.parse", "crmsh.levels.configuration.configure",
-    "manage.simulation.input_cib",
-    "manage.status.reader", "manage.status.text",
+    "cib.operations", "cib.patches.diff", "manage.configuration.change.operation", "manage.configuration.checks.verify",
+    "crmsh.tools.crm_simulate", "manage.configuration.language.parse", "crmsh.levels.configuration.configure",
+    "manage.state.simulation.input_cib",
+    "manage.state.status.reader", "manage.state.status.text",
 )  # fmt: skip
 """What nearly every call needs."""
 Main = Callable[[list[str]], int]

@@ -15,12 +15,12 @@ from cib.upgrade.in_memory_upgrade import upgrade_with_status
 from cib.values.attribute_names import base_name
 from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.nodes.machine import SimulatedMachine
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import Operation, inner_name
 from pengine.constants import PRIMITIVE, PROMOTED
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
 from pengine.working_set.cluster_model import Cluster, Resource
+from tests.drivers.simulator.scripted_cluster import Stage
 
 POWER = "staged-power"
 QUIET_MS = 3000

@@ -44,5 +44,5 @@ def test_mutation_is_detected(guard):
     ("wrong", "detected"), [("if False:", True), ("if len(others):", False), ("if misspelled:", False), ("if", False)]
 )
 def test_only_changed_behaviour_counts_as_detected(wrong, detected):
-    code, output = run_mutant("lab/testbed/journal.py", "if others:", wrong, "tests/unit/lab/test_journal.py")
+    code, output = run_mutant("tests/drivers/testbed/journal.py", "if others:", wrong, "tests/unit/lab/test_journal.py")
     assert (code == DETECTED) == detected, output

@@ -14,7 +14,7 @@ from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S
 from lab.status_recorder import StatusRecorder, StatusSample
-from lab.testbed.journal import double_starts, read
+from tests.drivers.testbed.journal import double_starts, read
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
 from tests.results import NO_RETRY

@@ -5,7 +5,16 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.containers import IMAGE, add_image, busybox, files, libraries, missing, set_up, with_libraries
+from tests.drivers.testbed.containers import (
+    IMAGE,
+    add_image,
+    busybox,
+    files,
+    libraries,
+    missing,
+    set_up,
+    with_libraries,
+)
 
 __all__ = [
     "IMAGE",

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.testbed.networkd_node import NetworkdNode
-from lab.testbed.systemd_node import BARE
+from tests.drivers.testbed.networkd_node import NetworkdNode
+from tests.drivers.testbed.systemd_node import BARE
 from tests.lab import debian_package
 from tests.roots import images
 from tests.run import ROOT

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.testbed.journal import double_starts, read
-from lab.testbed.systemd_node import BARE, SystemdNode, unavailable
+from tests.drivers.testbed.journal import double_starts, read
+from tests.drivers.testbed.systemd_node import BARE, SystemdNode, unavailable
 from tests.lab import debian_13, debian_package, shared_install
 from tests.lab.containers import download
 from tests.lab.plain_site import DEADTIME_S, PlainSite, init_line

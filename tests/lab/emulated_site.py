@@ -13,7 +13,7 @@ import pytest
 from lab.namespaces.lab import PREFIX
 from lab.namespaces.node import LabError
 from lab.namespaces.waiting import wait_for
-from lab.testbed.systemd_node import SystemdNode
+from tests.drivers.testbed.systemd_node import SystemdNode
 from tests.lab import debian_site
 from tests.lab.plain_site import PlainSite
 from tests.lab.qemu.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine, Hub

@@ -23,10 +23,10 @@ from pathlib import Path
 import msgspec
 
 from crmsh.warm import alone
-from host.commands import COMMANDS, HOST_COMMANDS
 from ipc.system import syscalls
 from lab.namespaces import mounts
-from manage.language.parse import parse_line
+from manage.configuration.language.parse import parse_line
+from manage.installation.commands import COMMANDS, HOST_COMMANDS
 
 ROOT = Path(__file__).parents[2]
 LIMIT_S = 15

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from host.commands import COMMANDS, DAEMONS
+from manage.installation.commands import COMMANDS, DAEMONS
 from tests.manual import PAGES, ROOT
 
 

@@ -1,7 +1,7 @@
 """Sets up synchronous replication with Debian's pgsql agent, as existing clusters have it."""
 
 from lab.namespaces.lab import CLIENT_ADDRESS
-from lab.soak.cluster import binaries
+from tests.drivers.soak.cluster import binaries
 from tests.lab.debian_site import Site
 from tests.lab.plain_site import PlainSite
 from tests.manual import block

@@ -14,7 +14,7 @@ import pytest
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S, LabError, Node
 from lab.outage import Recording
-from lab.testbed.journal import double_starts, read
+from tests.drivers.testbed.journal import double_starts, read
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.lab.wizard_pages import Page

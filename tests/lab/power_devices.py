@@ -7,7 +7,7 @@ The arguments select the device:
 `strips ADDRESS ADDRESS` serves SNMP as two APC MasterSwitch PDUs. A node has power while either outlet is on.
 An outlet switches one second after the PDU has acknowledged the command.
 
-The variable POWER_SWITCH overrides the path of the switch's socket. For BMCs, see `lab.testbed.bmcs`.
+The variable POWER_SWITCH overrides the path of the switch's socket. For BMCs, see `tests.drivers.testbed.bmcs`.
 
 Sources: RFC 1157 and the agents fence_virsh and fence_apc_snmp.
 """

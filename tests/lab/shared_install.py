@@ -18,7 +18,7 @@ DPKG_OPTION = f"--path-exclude='/{LIBRARIES}/*'"
 """Prevents dpkg from replacing the links with the empty files of `outline`."""
 _REGISTER_DIVERSIONS = """\
 import sys
-from host.install.command_links import PACKAGE, _aside, programs
+from manage.installation.system.command_links import PACKAGE, _aside, programs
 with open("/var/lib/dpkg/diversions", "r+") as database:
     known = database.read().splitlines()
     for path in programs():

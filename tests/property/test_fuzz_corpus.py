@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from manage.agents.metadata import read_metadata
+from manage.resources.agents.metadata import read_metadata
 from tests.fuzz.mutation import deepened
 from tests.fuzz.target import CORPUS, sandbox
 from tests.fuzz.targets import TARGETS

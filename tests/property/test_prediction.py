@@ -11,9 +11,9 @@ from cib.tree.xml import Element, clone
 from manage.drill.change_forecast import new_risks
 from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
-from manage.effects.prediction import PredictedEffects
-from manage.effects.service_states import ServiceStates
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.command_outcomes.prediction import PredictedEffects
+from manage.state.command_outcomes.service_states import ServiceStates
+from manage.state.simulation.cluster_plan import ClusterPlan
 from pengine.scheduler import schedule
 from tests.property.pengine.edits import Editor
 from tests.property.pengine.test_incremental import NOW

@@ -5,8 +5,8 @@ from typing import NamedTuple
 from heartbeat.messages import ClusterSettings
 from lab.simulator.bundles import scores
 from lab.simulator.scenario import GUEST, connection, launcher, primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import outer_name
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 from tests.simulation.remote_stage import location
 
 MEMBERS = ("a", "b", "c")

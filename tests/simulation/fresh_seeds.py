@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from lab.simulator.__main__ import fresh, recorded, run_many
+from tests.drivers.simulator.__main__ import fresh, recorded, run_many
 from tests.results import FILE_VARIABLE
 
 JOBS = os.cpu_count() or 2

@@ -22,9 +22,9 @@ from lab.simulator.scenario import COMBINED, LINEARIZABILITY_SEEDS, ON_COROSYNC,
 from tests.mutation_import import mutate_on_import
 
 if TYPE_CHECKING:
-    from lab.simulator import runner
+    from tests.drivers.simulator import runner
 else:
-    runner = on_demand("lab.simulator.runner")  # Import the cores only after the mutation is installed.
+    runner = on_demand("tests.drivers.simulator.runner")  # Import the cores only after the mutation is installed.
 
 
 class Mutation(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):

@@ -3,7 +3,7 @@
 from cib.requests import Request
 from crmd.messages import ApplyCib
 from lab.simulator.scenario import primitive
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 
 

@@ -3,8 +3,8 @@
 import pytest
 
 from lab.simulator.scenario import primitive
-from lab.sweep.outage_case import OutageCase
-from lab.sweep.outage_setups import OutageSetup
+from tests.drivers.sweep.outage_case import OutageCase
+from tests.drivers.sweep.outage_setups import OutageSetup
 from tests.simulation import remote_stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three
 

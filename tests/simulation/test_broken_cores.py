@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_MISBEHAVIOUR, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
+from tests.drivers.simulator.runner import run_seed
 from tests.simulation.broken_cores import agents_and_devices, arbiter, general, migration, watchdog
 from tests.simulation.patching import NothingToReplace, replaced
 

@@ -5,7 +5,7 @@ import pytest
 from cib.requests import Request
 from cib.typed_views.status_view import remote_state
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.test_bundles import CIB, CONTAINER, INSIDE, MEMBERS, promoted
 
 pytestmark = pytest.mark.simulation

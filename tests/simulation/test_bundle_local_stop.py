@@ -3,7 +3,7 @@
 import pytest
 
 from cib.typed_views.status_view import node_history
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.test_bundles import CIB, CONTAINER, INSIDE, MEMBERS, promoted
 
 pytestmark = pytest.mark.simulation

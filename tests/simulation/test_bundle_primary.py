@@ -10,17 +10,17 @@ from cib.typed_views.status_view import node_history, remote_state
 from crmd.dc.remote.action_routing import Routes
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.scenario import primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import inner_name
-from manage.actions.move_and_ban import move
-from manage.actions.resource_move import check_move
-from manage.actions.resource_reload import _targets
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.move_and_ban import move
+from manage.resources.operations.resource_move import check_move
+from manage.resources.operations.resource_reload import _targets
+from manage.state.status.queries import active_nodes
 from pengine.scheduler import schedule
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack_element
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 
 pytestmark = pytest.mark.simulation
 

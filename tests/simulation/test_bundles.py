@@ -9,8 +9,8 @@ from cib.values.attribute_names import promotion_score_name
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.bundles import scores
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
 from lrmd.messages import outer_name
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 
 pytestmark = pytest.mark.simulation
 

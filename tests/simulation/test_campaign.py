@@ -6,13 +6,13 @@ from collections import Counter
 
 import pytest
 
-from lab.simulator import campaign
-from lab.simulator.combined import features
-from lab.simulator.fault_counter import FaultCounter
-from lab.simulator.fault_storm import StormCluster
-from lab.simulator.runner import SeedResult
 from lab.simulator.scenario import COMBINED, LINEARIZABILITY_SEEDS, Fault, make
 from lab.simulator.world import World
+from tests.drivers.simulator import campaign
+from tests.drivers.simulator.combined import features
+from tests.drivers.simulator.fault_counter import FaultCounter
+from tests.drivers.simulator.fault_storm import StormCluster
+from tests.drivers.simulator.runner import SeedResult
 
 pytestmark = pytest.mark.simulation
 
@@ -61,7 +61,7 @@ def test_only_simulated_code_changes_the_version(tmp_path):
 
 
 def test_the_version_covers_every_module_that_the_simulator_imports():
-    program = "import sys, lab.simulator.runner; print(*sys.modules)"
+    program = "import sys, tests.drivers.simulator.runner; print(*sys.modules)"
     modules = subprocess.check_output([sys.executable, "-c", program], cwd=campaign.ROOT, text=True).split()
     files = [path for name in modules if (campaign.ROOT / (path := name.replace(".", "/") + ".py")).exists()]
     assert "crmd/controller.py" in files

@@ -10,16 +10,16 @@ import pytest
 from crmd.messages import UpdateAttribute, WaitIdle
 from crmd.remote_messages import Inspected
 from crmsh.levels.framework.command_framework import ShellSession
-from lab.sweep import edits
-from lab.sweep.agents import service_of
-from lab.sweep.case import Case
-from lab.sweep.oracle import Harm
-from manage.actions.move_constraints import leftovers
-from manage.actions.resource_move import can_move
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.service_states import ServiceStates
-from manage.status.health import findings
-from manage.status.service_status import read_status_with_services
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.health.findings.health import findings
+from manage.resources.operations.move_constraints import leftovers
+from manage.resources.operations.resource_move import can_move
+from manage.state.command_outcomes.service_states import ServiceStates
+from manage.state.status.service_status import read_status_with_services
+from tests.drivers.sweep import edits
+from tests.drivers.sweep.agents import service_of
+from tests.drivers.sweep.case import Case
+from tests.drivers.sweep.oracle import Harm
 from tests.simulation.test_sweep import after, private_directories  # noqa: F401
 from tests.unit.console.test_acting import Person
 
@@ -108,7 +108,7 @@ def with_unit(monitor: str = "") -> Case:
     case = after("group@two idle")
     succeeds(case, "resource stop tail", wait=True)
     succeeds(case, "configure delete tail")
-    with patch("manage.configuration.agents_check._check_agent", return_value=[]):
+    with patch("manage.configuration.checks.agents_check._check_agent", return_value=[]):
         assert case.admin.crm(
             "configure", f"primitive tail systemd:shop op monitor interval=1s {monitor}", "modgroup parent add tail"
         ), case.admin.output
@@ -162,7 +162,7 @@ def test_service_wizard_starts_on_the_first_node_without_failback(first, stickin
     if not stickiness:
         succeeds(case, "configure delete rsc-options")
     with (  # Simulated machines have no units.
-        patch("manage.configuration.agents_check._check_agent", return_value=[]),
+        patch("manage.configuration.checks.agents_check._check_agent", return_value=[]),
         patch("manage.wizards.service_checks.inspect_node", return_value=Inspected(0, b"{}")),
     ):
         succeeds(case, f"script run service id=shop unit=shop virtual-ip:ip=192.0.2.10 node={first}", wait=True)
@@ -329,7 +329,7 @@ def test_killed_move_is_finished_by_repeating_it(node):
 def declining():
     """Answer every question with no, as `crm -n` does."""
     with (
-        patch("lab.sweep.administrator.ShellSession", partial(ShellSession, decline=True)),
+        patch("tests.drivers.sweep.administrator.ShellSession", partial(ShellSession, decline=True)),
         patch("crmsh.levels.framework.maintenance_prompt.can_prompt", return_value=True),
         patch.object(ShellSession, "confirm", return_value=False),
     ):
@@ -385,7 +385,7 @@ def test_sweep_detects_an_outage_that_is_blamed_on_an_earlier_standby(monkeypatc
 
 
 def test_sweep_detects_a_constraint_of_a_failed_move(monkeypatch):
-    monkeypatch.setattr("manage.actions.resource_move._undo", lambda *_: None)
+    monkeypatch.setattr("manage.resources.operations.resource_move._undo", lambda *_: None)
     assert set(after("group idle badspare relocate").oracle.failures) == {Harm.LEFTOVER}
 
 

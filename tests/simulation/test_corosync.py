@@ -6,13 +6,13 @@ import pytest
 
 from heartbeat.corosync.events import GroupChanged, GroupDelivered, RingChanged
 from heartbeat.corosync.messages import Carried
-from lab.simulator.__main__ import failures, run_many, summary, unreached
 from lab.simulator.corosync.totem import Totem
 from lab.simulator.corosync.votequorum import WINDOW_MS
 from lab.simulator.network import Network
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import ON_COROSYNC, CorosyncConf, make, names
 from lab.simulator.world import World
+from tests.drivers.simulator.__main__ import failures, run_many, summary, unreached
+from tests.drivers.simulator.runner import run_seed
 from tests.seeds import BULK
 from tests.simulation.fresh_seeds import JOBS, run_fresh
 

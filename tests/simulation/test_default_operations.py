@@ -4,8 +4,8 @@ import pytest
 
 from crmd.messages import CleanupResource, UpdateAttribute
 from lab.simulator.checks.resources import ResourceWatch
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentTraits
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.options.carried_out import AGENT, FENCED, ON_N3, TRUE, Watched
 
 pytestmark = pytest.mark.simulation

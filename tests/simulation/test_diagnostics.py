@@ -5,7 +5,6 @@ from functools import partial
 import pytest
 
 from crmd.messages import CleanupResource
-from host.health import assessment
 from lab.simulator.nodes import agents
 from lab.simulator.scenario import connection, primitive
 from lrmd.events import AgentExited
@@ -13,7 +12,8 @@ from manage.frontend.cib_source import FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.view_models.health_findings import health
 from manage.frontend.view_models.resource_details import resource_details
-from manage.status.service_status import read_status_with_services
+from manage.health import assessment
+from manage.state.status.service_status import read_status_with_services
 from tests.simulation.diagnosed_cluster import KINDS, Kind, cluster, saved
 from tests.unit.crmsh.shell import run
 
@@ -26,7 +26,7 @@ REPLICATED = ["clone", "cloned group", "bundle without primitive", "container of
 @pytest.fixture(autouse=True)
 def _agents_print_errors(monkeypatch, tmp_path):
     monkeypatch.setattr(agents, "AgentExited", partial(AgentExited, exit_reason=REASON, error_lines=(OUTPUT,)))
-    monkeypatch.setattr("manage.history.log_locations.log_of", lambda _: tmp_path / "ha-log")
+    monkeypatch.setattr("manage.state.history.log_locations.log_of", lambda _: tmp_path / "ha-log")
     (tmp_path / "ha-log").touch()
 
 

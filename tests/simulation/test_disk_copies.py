@@ -10,9 +10,9 @@ from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.faults.disk_copies import restore, snapshot
 from lab.simulator.nodes.cloned_machine import ClonedMachine
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import DISK_COPY_SEEDS, PRIMITIVES, Scenario, names
 from lab.simulator.world import World
+from tests.drivers.simulator.runner import run_seed
 
 pytestmark = pytest.mark.simulation
 

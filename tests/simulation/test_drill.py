@@ -15,7 +15,6 @@ from heartbeat.config.corosync_conf import parse
 from heartbeat.messages import NO_QUORUM, LinkStatus, Status
 from lab.simulator.fence_devices import METADATA
 from lab.simulator.scenario import GUEST
-from lab.simulator.scripted_cluster import Stage
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import Forecaster
 from manage.drill.fencing_reset import measurement_of
@@ -23,6 +22,7 @@ from manage.drill.forecast_inputs import Evidence, with_fence_agent
 from manage.drill.quorum import Votes, corosync_votes
 from stonith.messages import DeviceAnswer
 from stonith.power_off_times import PowerOffTimes, publish_request
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.test_remote_nodes import REMOTES, running
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
 

@@ -4,12 +4,12 @@ import pytest
 from msgspec.structs import replace
 
 from lab.simulator.scenario import GUEST
-from lab.simulator.scripted_cluster import Stage
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import Forecaster
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.live.client_probes import plan_probes
 from manage.drill.live.preflight import readiness, unsupported
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.test_bundle_primary import Site, bundle, location
 from tests.simulation.test_drill import NOW, document_of
 from tests.simulation.test_remote_nodes import MEMBERS, cib, running

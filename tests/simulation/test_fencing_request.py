@@ -6,7 +6,7 @@ import pytest
 
 from crmd.client import ClientError
 from crmd.messages import Failed, Fence, FenceHistory
-from manage.actions import fence_node
+from manage.fencing.devices import fence_node
 from tests.simulation.remote_stage import cluster
 
 pytestmark = pytest.mark.simulation

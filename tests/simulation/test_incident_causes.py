@@ -12,18 +12,18 @@ from crmd.incidents.recorder import PAUSE_MS
 from crmd.messages import ApplyCib, Fence, UpdateAttribute
 from ipc.change_intent import Intent
 from lab.simulator.bundles import CLONED, meta
-from lab.simulator.incidents.actions import Action
-from lab.simulator.incidents.cluster import run_seed
-from lab.simulator.incidents.observer import IncidentLog
-from lab.simulator.incidents.oracle import Episode, Tally
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
-from lab.sweep.outage_faults import OUTAGES
-from lab.sweep.outage_setups import OutageSetup
 from lrmd.messages import AgentTraits
-from manage.history.incidents import timeline
+from manage.state.history.incidents import timeline
 from pengine.causes import root_cause_tracing, scheduler_input_history
+from tests.drivers.simulator.incidents.actions import Action
+from tests.drivers.simulator.incidents.cluster import run_seed
+from tests.drivers.simulator.incidents.observer import IncidentLog
+from tests.drivers.simulator.incidents.oracle import Episode, Tally
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
+from tests.drivers.sweep.outage_faults import OUTAGES
+from tests.drivers.sweep.outage_setups import OutageSetup
 from tests.simulation.remote_stage import location
 
 pytestmark = pytest.mark.simulation
@@ -323,7 +323,7 @@ def test_the_decisive_part_of_one_update_is_the_cause():
 def test_no_member_records_a_recovery_on_the_lost_node(lost, delay_ms, monkeypatch):
     """A member has joined the DC after four message delays, and receives the record of the loss after six."""
     site = Site(home=lost)
-    monkeypatch.setattr("lab.simulator.scripted_cluster.MESSAGE_MS", delay_ms)
+    monkeypatch.setattr("tests.drivers.simulator.scripted_cluster.MESSAGE_MS", delay_ms)
     site.crash_and_view(lost)
     site.run(20_000)
     for node in set(MEMBERS) - {lost}:

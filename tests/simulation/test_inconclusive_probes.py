@@ -2,13 +2,13 @@
 
 import pytest
 
-from lab.sweep.agents import Agents
-from lab.sweep.case import Case
-from lab.sweep.epilogue import finish
-from lab.sweep.oracle import Harm
-from lab.sweep.setups import IDLE, KINDS, Setup
-from lab.sweep.steps import perform
 from lrmd.messages import OcfExit
+from tests.drivers.sweep.agents import Agents
+from tests.drivers.sweep.case import Case
+from tests.drivers.sweep.epilogue import finish
+from tests.drivers.sweep.oracle import Harm
+from tests.drivers.sweep.setups import IDLE, KINDS, Setup
+from tests.drivers.sweep.steps import perform
 
 pytestmark = pytest.mark.long(seconds=1, watches=("crmd/dc/probe_retries.py",))
 

@@ -4,11 +4,11 @@ import pytest
 
 from lab.simulator.checks.invariant import InvariantBroken
 from lab.simulator.checks.suite import Invariants
-from lab.simulator.combined.requests import Procedure, Requests
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import COMBINED, Scenario, names
 from lab.simulator.world import World
 from lrmd.messages import AgentName, Operation
+from tests.drivers.simulator.combined.requests import Procedure, Requests
+from tests.drivers.simulator.runner import run_seed
 
 pytestmark = pytest.mark.simulation
 

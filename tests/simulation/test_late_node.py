@@ -11,8 +11,8 @@ from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.corosync_conf import CorosyncConf
 from lab.simulator.scenario import PRIMITIVES, Scenario, connection, names
 from lab.simulator.world import World
-from lab.sweep.outage_setups import OutageSetup
-from lab.sweep.setups import APP, REMOTE
+from tests.drivers.sweep.outage_setups import OutageSetup
+from tests.drivers.sweep.setups import APP, REMOTE
 
 pytestmark = pytest.mark.simulation
 WAITING = Topic(STARTUP_WAIT, ("n3",))
@@ -50,7 +50,7 @@ def test_a_remote_node_may_boot_as_late_as_a_member(layout, late_ms, is_fenced, 
     text = connection(REMOTE).replace(
         "</primitive>", f'<instance_attributes id="i">{pairs}</instance_attributes></primitive>'
     )
-    monkeypatch.setattr("lab.sweep.outage_setups.connection", lambda _: text)
+    monkeypatch.setattr("tests.drivers.sweep.outage_setups.connection", lambda _: text)
     cluster = OutageSetup.parse(layout, "patient").make_cluster()
     world, remote = cluster.world, cluster.remotes[REMOTE]
     for machine in cluster.machines.values():

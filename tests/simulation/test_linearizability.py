@@ -2,9 +2,9 @@
 
 import pytest
 
-from lab.simulator.__main__ import failures, run_many, summary, unreached
-from lab.simulator.checks.linearizability import Read, Write, wrong_reads, wrong_writes
 from lab.simulator.scenario import LINEARIZABILITY_SEEDS
+from tests.drivers.simulator.__main__ import failures, run_many, summary, unreached
+from tests.drivers.simulator.linearizability import Read, Write, wrong_reads, wrong_writes
 from tests.seeds import BULK
 from tests.simulation.fresh_seeds import JOBS, run_fresh
 

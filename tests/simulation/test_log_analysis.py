@@ -18,17 +18,17 @@ from crmd.serving import audit
 from ipc.exit_codes import NO_PERMISSION
 from ipc.log.record import Note, render
 from lab.simulator.nodes.machine import SimulatedMachine
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import primitive
-from manage.history.log_entry import read_entry
-from manage.history.log_files import entries_between
-from manage.history.log_filters import is_event, tags_of
-from manage.history.log_locations import LOG_NAMES, ZONE_FILE
-from manage.history.timeline_builder import build_timeline
-from manage.history.transitions import runs_in
-from manage.report.crmsh_format import adapt
-from manage.report.log_analysis import LogAnalysis
-from manage.report.secret_masking import Masking
+from manage.state.history.log_entry import read_entry
+from manage.state.history.log_files import entries_between
+from manage.state.history.log_filters import is_event, tags_of
+from manage.state.history.log_locations import LOG_NAMES, ZONE_FILE
+from manage.state.history.timeline_builder import build_timeline
+from manage.state.history.transitions import runs_in
+from manage.support_report.crmsh_format import adapt
+from manage.support_report.log_analysis import LogAnalysis
+from manage.support_report.secret_masking import Masking
+from tests.drivers.simulator.runner import run_seed
 from tests.simulation.remote_stage import cluster, location
 
 pytestmark = pytest.mark.simulation

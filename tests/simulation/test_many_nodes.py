@@ -2,9 +2,9 @@
 
 import pytest
 
-from lab.simulator import large_cluster
-from lab.simulator.large_cluster import DEADTIME_MS, begin_and_lose_one
 from lab.simulator.nodes.controller import ControllerProcess
+from tests.drivers.simulator import large_cluster
+from tests.drivers.simulator.large_cluster import DEADTIME_MS, begin_and_lose_one
 
 pytestmark = pytest.mark.simulation
 

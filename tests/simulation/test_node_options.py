@@ -9,7 +9,7 @@ from cib.tree.xml import parse_xml
 from crmd.messages import ApplyCib, UpdateAttribute
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.start_state import permanent_standby
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.remote_stage import location
 from tests.simulation.test_remote_nodes import GUEST, MEMBERS, cib, launcher
 from tests.unit.options.carried_out import AGENT, NODES, ON_N3, TRUE, UNFENCED, A, Watched

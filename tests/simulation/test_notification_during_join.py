@@ -6,7 +6,7 @@ The node reports it as running, and no operation result follows. The DC relies o
 import pytest
 
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib
 
 pytestmark = pytest.mark.simulation

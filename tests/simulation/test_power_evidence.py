@@ -6,8 +6,8 @@ from crmd.events import FromHeartbeat
 from crmd.messages import CheckFencing, Fence
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import MemberDown, ViewInstalled
-from lab.sweep.outage_case import OutageCase
-from lab.sweep.outage_setups import OutageSetup
+from tests.drivers.sweep.outage_case import OutageCase
+from tests.drivers.sweep.outage_setups import OutageSetup
 
 pytestmark = pytest.mark.simulation
 

@@ -29,7 +29,7 @@ from ipc.tool_error import Failure
 from lab.drill.__main__ import answers
 from lab.drill.dependencies import infer_dependencies
 from manage.cib_backend import FileBackend
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.drill import random_drill, random_drill_output
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.random_drill import Tally

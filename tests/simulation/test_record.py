@@ -1,6 +1,6 @@
 """A long run of seeds can be interrupted and resumed."""
 
-from lab.simulator.__main__ import main, recorded, run_many
+from tests.drivers.simulator.__main__ import main, recorded, run_many
 
 
 def test_recorded_seeds_count_towards_the_total(tmp_path, monkeypatch, capsys):

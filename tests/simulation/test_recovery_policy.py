@@ -3,9 +3,9 @@
 import pytest
 
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS
-from lab.simulator.scripted_cluster import Stage
 from lrmd.events import TargetLost
 from lrmd.messages import OcfExit
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation import test_bundles
 from tests.simulation.test_start_retries import B, repair
 from tests.unit.options.carried_out import AGENT, FENCED, NODES, A, Watched

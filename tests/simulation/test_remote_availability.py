@@ -5,7 +5,7 @@ import pytest
 from crmd.dc.remote.states import State
 from crmd.messages import Fence
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 from tests.simulation.remote_stage import assert_undisturbed, cluster, constrain, location, orders, remote_nodes
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 

@@ -6,7 +6,7 @@ from cib.property_requests import set_property
 from crmd.messages import ApplyCib
 from crmd.recorded.cib_view import CibView
 from lab.simulator.scenario import primitive
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation.remote_stage import constrain, location
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 

@@ -11,11 +11,11 @@ from crmd.messages import ApplyCib, CleanupResource, Fence
 from crmd.peer_messages import RemoteState
 from heartbeat.messages import ClusterSettings
 from heartbeat.supervision.supervisor import HANG_MS
-from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
 from lab.simulator.nodes.remote_links import SimulatedLink
 from lab.simulator.scenario import GUEST, LAUNCHER, connection, launcher, primitive
-from lab.simulator.scripted_cluster import DEVICE, SETTINGS, Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
+from tests.drivers.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
+from tests.drivers.simulator.scripted_cluster import DEVICE, SETTINGS, Stage
 
 pytestmark = pytest.mark.simulation
 

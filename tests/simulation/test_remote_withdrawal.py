@@ -3,9 +3,9 @@
 import pytest
 
 from crmd.messages import Fence
-from lab.sweep.outage_case import OutageCase
-from lab.sweep.outage_setups import OutageSetup
 from remoted.machine import RemoteMachine
+from tests.drivers.sweep.outage_case import OutageCase
+from tests.drivers.sweep.outage_setups import OutageSetup
 from tests.simulation.remote_stage import assert_undisturbed, cluster, constrain, location
 from tests.simulation.test_remote_nodes import MEMBERS, fenced
 

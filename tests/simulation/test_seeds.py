@@ -7,8 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from lab.simulator.__main__ import failures, run_many, summary, unreached
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import (
     COMBINED,
     FIRST_OF_TWO,
@@ -19,6 +17,8 @@ from lab.simulator.scenario import (
     SEEDS,
     make,
 )
+from tests.drivers.simulator.__main__ import failures, run_many, summary, unreached
+from tests.drivers.simulator.runner import run_seed
 from tests.results import FILE_VARIABLE
 from tests.seeds import BULK
 from tests.simulation.fresh_seeds import JOBS, run_fresh
@@ -50,7 +50,7 @@ def test_a_regression_seed_satisfies_all_invariants(seed: int) -> None:
 @pytest.mark.timeout(0)
 @pytest.mark.bulk
 def test_seeds_satisfy_all_invariants_and_cover_the_required_events() -> None:
-    """The same ones in every ordinary run; with `--bulk`, and by `python -m lab.simulator`, fresh ones."""
+    """The same ones in every ordinary run; with `--bulk`, and by `python -m tests.drivers.simulator`, fresh ones."""
     results = run_fresh("plain", BULK_SEEDS, range(SEEDS)) if BULK else run_many(ORDINARY_SEEDS, JOBS, None)
     sys.stderr.write(summary(results))
     assert not failures(results), summary(failures(results))

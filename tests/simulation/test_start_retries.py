@@ -6,8 +6,8 @@ import pytest
 
 from crmd.messages import CleanupResource, UpdateAttribute
 from lab.simulator.checks.resources import ResourceWatch
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation import test_bundles
 from tests.unit.options.carried_out import AGENT, FENCED, NODES, TRUE, UNFENCED, A, Watched
 

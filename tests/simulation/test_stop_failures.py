@@ -4,7 +4,7 @@ import pytest
 
 from crmd.messages import UpdateAttribute
 from lab.simulator.scenario import primitive
-from lab.simulator.scripted_cluster import DEVICE
+from tests.drivers.simulator.scripted_cluster import DEVICE
 from tests.simulation.remote_stage import assert_undisturbed, cluster, constrain, location
 from tests.simulation.test_remote_nodes import fenced
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster

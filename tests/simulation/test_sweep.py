@@ -9,17 +9,17 @@ import pytest
 
 from cib.requests import Request
 from ipc.files.node_directories import NodeDirectories
-from lab.sweep import record
-from lab.sweep.agents import METADATA, Instance
-from lab.sweep.case import Case
-from lab.sweep.epilogue import finish
-from lab.sweep.oracle import Harm
-from lab.sweep.plans import Sequence
-from lab.sweep.record import Result
-from lab.sweep.setups import APP
-from lab.sweep.status_rows import check_rows
-from lab.sweep.steps import perform
 from lrmd.agent_metadata import describe
+from tests.drivers.sweep import record
+from tests.drivers.sweep.agents import METADATA, Instance
+from tests.drivers.sweep.case import Case
+from tests.drivers.sweep.epilogue import finish
+from tests.drivers.sweep.oracle import Harm
+from tests.drivers.sweep.plans import Sequence
+from tests.drivers.sweep.record import Result
+from tests.drivers.sweep.setups import APP
+from tests.drivers.sweep.status_rows import check_rows
+from tests.drivers.sweep.steps import perform
 
 pytestmark = pytest.mark.simulation
 
@@ -43,7 +43,7 @@ def harms(case: Case) -> set[Harm]:
 
 
 def sweep(*arguments: object) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "lab.sweep", *map(str, arguments)]
+    command = [sys.executable, "-m", "tests.drivers.sweep", *map(str, arguments)]
     return subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, check=False)
 
 

@@ -3,11 +3,11 @@
 import pytest
 
 from lab.simulator.nodes.agents import AgentFault
-from lab.sweep.oracle import Harm
-from lab.sweep.outage_case import OutageCase
-from lab.sweep.outage_faults import OUTAGES
-from lab.sweep.outage_setups import LAYOUTS, OutageSetup
-from lab.sweep.plans import Sequence, durations
+from tests.drivers.sweep.oracle import Harm
+from tests.drivers.sweep.outage_case import OutageCase
+from tests.drivers.sweep.outage_faults import OUTAGES
+from tests.drivers.sweep.outage_setups import LAYOUTS, OutageSetup
+from tests.drivers.sweep.plans import Sequence, durations
 
 pytestmark = pytest.mark.simulation
 

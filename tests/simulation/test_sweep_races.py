@@ -8,16 +8,16 @@ from lab.simulator import race_scenario
 from lab.simulator.checks.invariant import InvariantBroken
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.faults.fence_races import cluster_link
-from lab.simulator.runner import run_seed
 from lab.simulator.scenario import RACE_SEEDS
 from lab.simulator.world import World
-from lab.sweep.oracle import Harm
-from lab.sweep.outage_case import OutageCase
-from lab.sweep.outage_faults import run_for
-from lab.sweep.outage_setups import OutageSetup
-from lab.sweep.plans import Sequence, races
-from lab.sweep.race_faults import ARBITER_RACES, PAIR_RACES
-from lab.sweep.setups import APP
+from tests.drivers.simulator.runner import run_seed
+from tests.drivers.sweep.oracle import Harm
+from tests.drivers.sweep.outage_case import OutageCase
+from tests.drivers.sweep.outage_faults import run_for
+from tests.drivers.sweep.outage_setups import OutageSetup
+from tests.drivers.sweep.plans import Sequence, races
+from tests.drivers.sweep.race_faults import ARBITER_RACES, PAIR_RACES
+from tests.drivers.sweep.setups import APP
 
 pytestmark = pytest.mark.simulation
 

@@ -20,7 +20,7 @@ def test_plan_passes(plan):
     assert run.returncode == 0, run.stdout + run.stderr
 
 
-@pytest.mark.long(seconds=100, watches=("crmd/dc/", "lab/sweep/"))
+@pytest.mark.long(seconds=100, watches=("crmd/dc/", "tests/drivers/sweep/"))
 @pytest.mark.bulk
 def test_omitted_stops_cause_no_double_activation():
     run = sweep("sample", "--omit-stops")
@@ -28,7 +28,9 @@ def test_omitted_stops_cause_no_double_activation():
 
 
 def test_an_ordinary_user_can_run_the_sweep():
-    program = "import os, runpy; os.geteuid = lambda: 1000; runpy.run_module('lab.sweep', run_name='__main__')"
+    program = (
+        "import os, runpy; os.geteuid = lambda: 1000; runpy.run_module('tests.drivers.sweep', run_name='__main__')"
+    )
     command = [sys.executable, "-c", program, "show", "group", "idle", "passon"]
     run = subprocess.run(command, capture_output=True, text=True, check=False)
     assert run.stdout.endswith("passed\n"), run.stdout + run.stderr

@@ -5,8 +5,8 @@ import pytest
 from cib.requests import Request
 from crmd.messages import ApplyCib
 from lab.simulator.scenario import primitive
-from lab.simulator.scripted_cluster import DEVICE, Stage
 from lab.simulator.world import BOOT_OFFSET_MS
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 from tests.simulation.test_incident_causes import MEMBERS, Site
 
 pytestmark = pytest.mark.simulation

@@ -7,7 +7,7 @@ from cib.property_requests import set_property
 from cib.requests import Request
 from cib.typed_views.empty_cib import empty_document, is_unconfigured
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 
 pytestmark = pytest.mark.simulation
 

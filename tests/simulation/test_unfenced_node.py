@@ -9,13 +9,13 @@ from cib.requests import Request
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.checks.resources import ResourceWatch
 from lab.simulator.scenario import primitive
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit
-from manage.simulation.placement_explanation import explain
+from manage.state.simulation.placement_explanation import explain
 from pengine.explain.service_availability import services
 from pengine.scheduler import finish, schedule
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack_element
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation import remote_stage, test_bundle_primary
 from tests.unit.options.carried_out import AGENT, FENCED, NODES, TRUE, Watched
 

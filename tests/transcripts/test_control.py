@@ -22,7 +22,7 @@ import pytest
 
 from cib.property_requests import set_property
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, option
 
 FILES = sorted((Path(__file__).parent / "control").glob("*.txt"))

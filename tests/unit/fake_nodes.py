@@ -27,11 +27,11 @@ from heartbeat.file_changes import ReloadResult
 from heartbeat.messages import Status
 from ipc.files.node_directories import NodeDirectories
 from ipc.system import node_name
-from lab.simulator.scripted_cluster import Stage
-from manage.actions import run_on_nodes
-from manage.actions.run_on_nodes import NodeResult
 from manage.cib_backend import LiveBackend
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.remote_execution import run_on_nodes
+from manage.nodes.remote_execution.run_on_nodes import NodeResult
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib
 from tests.unit.crmsh import shell
 from tests.unit.crmsh.staged import Connection, Result

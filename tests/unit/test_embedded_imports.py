@@ -18,7 +18,9 @@ def exists(module, name):
 
 
 def test_embedded_imports_resolve():
-    paths = [path for folder in ("tests/lab", "lab", "bench") for path in (ROOT / folder).rglob("*.py")]
+    paths = [
+        path for folder in ("tests/lab", "tests/drivers", "lab", "bench") for path in (ROOT / folder).rglob("*.py")
+    ]
     wanted = {
         (module, name, path.name)
         for path in paths

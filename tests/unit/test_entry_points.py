@@ -23,11 +23,10 @@ FOREIGN_PROCESSES = {
     },
     "crmsh": {"HEARTBEAT_COMMAND"},
     "heartbeat": {"CIB_PREFLIGHT_CHECK", "CLUSTER_QUERIES", "EXECUTOR", "NODE_DECOMMISSION"},
-    "host": {
-        "COROSYNC_NETWORK_WAIT", "HEARTBEAT_COMMAND", "JOIN_LISTENER", "MAN_PAGE_WRITER", "REMOTE_DAEMON",
-        "UNIT_STOP_HOOK",
+    "manage": {
+        "COROSYNC_NETWORK_WAIT", "HEARTBEAT_COMMAND", "JOIN_LISTENER", "MAN_PAGE_WRITER", "NODE_ADDRESSES",
+        "RANDOM_DRILL", "REMOTE_DAEMON", "ROLLING_RESTART", "UNIT_STOP_HOOK",
     },
-    "manage": {"NODE_ADDRESSES", "RANDOM_DRILL"},
 }  # fmt: skip
 """The processes of other packages that each package may start."""
 

@@ -8,7 +8,7 @@ from graphlib import TopologicalSorter
 
 from tests.run import CODE, ROOT
 
-PACKAGES = {*CODE, "bench"} - {"tests"}
+PACKAGES = {*CODE, "bench", "tests/drivers"} - {"tests"}
 MUTUAL_TYPES = ("pengine.document.cluster_state", "pengine.working_set.cluster_model", "crmsh.shell.autosave")
 """Modules whose classes refer to classes that refer back to them. Only their annotations may form a cycle."""
 

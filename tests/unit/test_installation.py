@@ -15,13 +15,13 @@ from pathlib import Path
 import pytest
 
 from crmd.serving.listener import program_at
-from host.commands import COMMANDS, WARM_TOOLS
 from ipc.version import RELEASE, VERSION
+from manage.installation.commands import COMMANDS, WARM_TOOLS
 
 ROOT = Path(__file__).parents[2]
 INSTALLED = Path(sysconfig.get_path("scripts"))
 WAIT_S = 120.0
-SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "crmsh", "host", "ipc")
+SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "crmsh", "manage", "ipc")
 
 
 installed = pytest.mark.skipif(
@@ -32,7 +32,7 @@ installed = pytest.mark.skipif(
 @installed
 @pytest.mark.parametrize("command", ["crm", "crm_node", "crm_verify"])
 def test_commands_ignore_pythonpath_and_the_working_directory(tmp_path: Path, command: str) -> None:
-    for name in ("crmsh", "host", "ipc", "re"):
+    for name in ("crmsh", "manage", "ipc", "re"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('this is another package')")
     (tmp_path / "link").symlink_to(INSTALLED / command)
     for program in (INSTALLED / command, tmp_path / "link"):

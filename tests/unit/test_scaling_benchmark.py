@@ -5,7 +5,7 @@ import pytest
 from bench.generated import SHAPES, shaped
 from bench.scaling import Timing, growth, missed_targets
 from bench.scaling_cases import CASES, EXEMPT, all_commands
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.verify import verify_cib
 
 
 def test_every_command_has_either_a_case_or_an_exemption() -> None:

@@ -1,4 +1,4 @@
-"""The shell's levels only parse, ask and print. Procedures in `host` and `manage` run commands and control services."""
+"""The shell's levels only parse, ask and print. Procedures in `manage` run commands and control services."""
 
 import ast
 

@@ -10,12 +10,12 @@ from crmd.classic_import.haresources import parse_haresources
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.environment_file import read_assignments
-from host.install.upgraded_files import upgrade_node_files
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.config_file_errors import render
 from ipc.tool_error import Failure
 from manage.common.text_files import text_of
-from manage.history.log_line_splitting import check_encoding
+from manage.installation.system.upgraded_files import upgrade_node_files
+from manage.state.history.log_line_splitting import check_encoding
 from ocf.page_check import read_check
 
 PATH = Path("file")

@@ -29,7 +29,9 @@ FORMATS = {
     "nodes: incidents": (JSON, "crmd.incidents.storage:NodeIncidents", "crmd.incidents.files:NodeIncidents"),
     "nodes: a look around": (
         JSON,
+        "manage.health.node_checks.observation:Observation",
         "host.health.observation:Observation",
+        "manage.health.node_checks.node_inspection:Observation",
         "host.health.node_inspection:Observation",
         "host.health.surroundings:Observation",
     ),
@@ -38,9 +40,15 @@ FORMATS = {
     "disk: the version of a secret": (JSON, "crmd.secret_sync.records:VersionFile"),
     "arbiter: question": (PACKED, "heartbeat.tiebreak.messages:Ask"),
     "arbiter: answer": (PACKED, "heartbeat.tiebreak.messages:ArbiterAnswer", "heartbeat.tiebreak.messages:Answer"),
-    "joining: from the new machine": (PACKED, "host.joining.messages:FromNew", "crmsh.joining.messages:FromNew"),
+    "joining: from the new machine": (
+        PACKED,
+        "manage.nodes.joining.messages:FromNew",
+        "host.joining.messages:FromNew",
+        "crmsh.joining.messages:FromNew",
+    ),
     "joining: from the inviting node": (
         PACKED,
+        "manage.nodes.joining.messages:FromInviting",
         "host.joining.messages:FromInviting",
         "crmsh.joining.messages:FromInviting",
     ),
@@ -95,23 +103,26 @@ FORMATS = {
     "disk: the last drill": (JSON, "crmd.incidents.last_drill_result:Drilled", "crmd.incidents.last_drill:Drilled"),
     "disk: adopted from Pacemaker": (
         JSON,
+        "manage.importers.pacemaker_and_heartbeat.from_pacemaker:RollbackState",
         "host.adoption.from_pacemaker:RollbackState",
         "host.adopting.from_pacemaker:Notes",
         "crmsh.adopting.changing:_Notes",
     ),
     "disk: adopted from Heartbeat": (
         JSON,
+        "manage.importers.pacemaker_and_heartbeat.from_heartbeat:_RollbackState",
         "host.adoption.from_heartbeat:_RollbackState",
         "host.adopting.from_heartbeat:_Notes",
         "crmsh.adopting.from_heartbeat:_Notes",
     ),
     "disk: what a join has moved": (
         JSON,
+        "manage.nodes.joining.config_file_transfer:_Journal",
         "host.joining.config_file_transfer:_Journal",
         "host.joining.node_files:_Notes",
         "crmsh.joining.node_files:_Notes",
     ),
-    "disk: a backup": (JSON, "host.backups.archive:_Contents"),
+    "disk: a backup": (JSON, "manage.backups.archive:_Contents", "host.backups.archive:_Contents"),
 }
 """The codec of each format, the current location of its types, and their locations in released versions."""
 EXAMPLES = 40

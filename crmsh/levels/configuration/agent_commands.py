@@ -11,16 +11,16 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from ipc.system.node_name import local_node_name
 from lrmd.messages import AgentName, Operation
-from manage.actions.resource_test import ResourceTester, ResourceTestStep, primitives_to_test
-from manage.agents.agent_process import LocalAgentResult, run_agent_locally
-from manage.agents.manual_operations import UNNAMED, format_operation_result, operation_of, primitive_of
-from manage.agents.ocf_conformance import check_conformance
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import named_values
-from manage.configuration.changed_objects import touched_names
-from manage.configuration.sections import RESOURCES
-from manage.language.agent_names import find_agent
-from manage.language.parsed_objects import AgentSpec
+from manage.configuration.editing.changed_objects import touched_names
+from manage.configuration.editing.sections import RESOURCES
+from manage.configuration.language.agent_names import find_agent
+from manage.configuration.language.parsed_objects import AgentSpec
+from manage.resources.agents.agent_process import LocalAgentResult, run_agent_locally
+from manage.resources.agents.manual_operations import UNNAMED, format_operation_result, operation_of, primitive_of
+from manage.resources.agents.ocf_conformance import check_conformance
+from manage.resources.operations.resource_test import ResourceTester, ResourceTestStep, primitives_to_test
 
 _CHECK_MS = 20_000
 

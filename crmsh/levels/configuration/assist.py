@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from crmsh.levels.configuration import configure
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
-from manage.configuration.assist_commands import make_template, make_weak_bond
+from manage.configuration.editing.assist_commands import make_template, make_weak_bond
 
 
 def template(session: ShellSession, arguments: list[str]) -> None:

@@ -11,16 +11,16 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import is_attended
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.control_characters import as_one_message, join_lines
-from manage.change.review import Review
-from manage.configuration.archived_versions import author_of_change
-from manage.configuration.changed_objects import short_list, touched_names
-from manage.configuration.conflict_resolution import ObjectConflict, conflicts_of, rebase
-from manage.configuration.show import text_of
-from manage.configuration.three_way_merge import MergeSide
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.preview_lines import preview_lines
-from manage.effects.service_steps import AffectedService
-from manage.text_diff import exact_differences
+from manage.configuration.change.review import Review
+from manage.configuration.editing.changed_objects import short_list, touched_names
+from manage.configuration.editing.conflict_resolution import ObjectConflict, conflicts_of, rebase
+from manage.configuration.editing.show import text_of
+from manage.configuration.editing.text_diff import exact_differences
+from manage.configuration.editing.three_way_merge import MergeSide
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.versions.archived_versions import author_of_change
+from manage.state.command_outcomes.preview_lines import preview_lines
+from manage.state.command_outcomes.service_steps import AffectedService
 
 _DIFF_COLOURS = {"+": "32", "-": "31", "@": "36"}
 _NAME_COLUMNS_MAX = 28

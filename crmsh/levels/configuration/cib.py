@@ -29,9 +29,9 @@ from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.shadow_commit import plan_replacement
+from manage.configuration.editing.shadow_commit import plan_replacement
+from manage.configuration.editing.text_diff import configuration_differences
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.text_diff import configuration_differences
 
 if TYPE_CHECKING:
     from crmsh.levels.configuration import cib_edits, configure_commit

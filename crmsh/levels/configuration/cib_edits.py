@@ -6,8 +6,8 @@ import shlex
 
 from crmsh.levels.configuration.configure_commit import commit_prepared
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from manage.configuration.changed_objects import short_list
-from manage.configuration.live_edits import omitted_attributes, pending_edit
+from manage.configuration.editing.changed_objects import short_list
+from manage.configuration.versions.live_edits import omitted_attributes, pending_edit
 
 
 def apply_edit(session: ShellSession, arguments: list[str]) -> None:

@@ -21,9 +21,9 @@ from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend, BackendError, FileBackend
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.option_parser import UsageError
-from manage.configuration.predicted_actions import prediction_of
-from manage.simulation.editable_status import StatusCopy
-from manage.simulation.injected_events import (
+from manage.state.command_outcomes.predicted_actions import prediction_of
+from manage.state.simulation.editable_status import StatusCopy
+from manage.state.simulation.injected_events import (
     ACTIVATING,
     FAILING,
     GRANTING,
@@ -36,10 +36,10 @@ from manage.simulation.injected_events import (
     ResultInjected,
     TicketModified,
 )
-from manage.status.display_options import ShowOptions
-from manage.status.json_html_output import Status, status_document
-from manage.status.queries import active_nodes
-from manage.status.service_status import read_status_with_services
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.json_html_output import Status, status_document
+from manage.state.status.queries import active_nodes
+from manage.state.status.service_status import read_status_with_services
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",
               "master", "failed_master")  # fmt: skip

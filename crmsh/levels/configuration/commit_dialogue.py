@@ -9,10 +9,10 @@ from cib.values.validation_reports import Report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.maintenance_prompt import confirm_maintenance_end
 from ipc.lazy_import import on_demand
-from manage.change.operation import Dialogue
-from manage.change.review import Review
-from manage.configuration.default_hints import default_hints
-from manage.configuration.precommit_checks import CheckPolicy, deserves_question
+from manage.configuration.change.operation import Dialogue
+from manage.configuration.change.review import Review
+from manage.configuration.checks.default_hints import default_hints
+from manage.configuration.checks.precommit_checks import CheckPolicy, deserves_question
 
 if TYPE_CHECKING:
     from crmsh.levels.configuration import change_review

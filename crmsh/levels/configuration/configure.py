@@ -14,13 +14,13 @@ from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from manage.cib_backend import BackendError, read_cib
-from manage.configuration.object_sort_order import as_loaded
-from manage.configuration.outdated_copy import outdated_reason
-from manage.configuration.properties import mixed_naming_notices
-from manage.configuration.show import in_document_order, select, text_of, without_empty_sets, xml_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.keywords import is_object_word
-from manage.language.word_splitting import Word
+from manage.configuration.editing.object_sort_order import as_loaded
+from manage.configuration.editing.properties import mixed_naming_notices
+from manage.configuration.editing.show import in_document_order, select, text_of, without_empty_sets, xml_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.keywords import is_object_word
+from manage.configuration.language.word_splitting import Word
+from manage.configuration.versions.outdated_copy import outdated_reason
 
 if TYPE_CHECKING:
     from crmsh.levels.configuration import (
@@ -36,11 +36,12 @@ if TYPE_CHECKING:
     )
     from crmsh.levels.resources import resource_secrets
     from crmsh.shell import value_completion
-    from manage.configuration import as_json, secrets_check
+    from manage.configuration.checks import secrets_check
+    from manage.configuration.editing import as_json
 else:
     resource_secrets = on_demand("crmsh.levels.resources.resource_secrets")
-    secrets_check = on_demand("manage.configuration.secrets_check")
-    as_json = on_demand("manage.configuration.as_json")
+    secrets_check = on_demand("manage.configuration.checks.secrets_check")
+    as_json = on_demand("manage.configuration.editing.as_json")
     agent_commands = on_demand("crmsh.levels.configuration.agent_commands")
     configure_apply = on_demand("crmsh.levels.configuration.configure_apply")
     configure_commit = on_demand("crmsh.levels.configuration.configure_commit")

@@ -11,11 +11,11 @@ from crmsh.levels.configuration.configure_load_save import read_source
 from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, WAIT, CommandError, ShellSession
 from crmsh.levels.framework.command_progress import names_interruptions
 from crmsh.levels.framework.dry_run import run_dry
-from manage.apply.procedure import ApplyRun
-from manage.apply.request import ApplyMessage, ApplyOptions, ApplyReport
 from manage.common.durations import seconds
 from manage.common.option_parser import REQUIRED, Option, Parsed, parse
-from manage.configuration.declared_file import DeclaredFile
+from manage.configuration.apply.declared_file import DeclaredFile
+from manage.configuration.apply.procedure import ApplyRun
+from manage.configuration.apply.request import ApplyMessage, ApplyOptions, ApplyReport
 
 OPTIONS = (
     Option("check", ("--check", *DRY_RUN_OPTIONS)),

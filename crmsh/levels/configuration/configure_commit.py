@@ -17,16 +17,16 @@ from crmsh.levels.framework.dry_run import run_dry
 from crmsh.levels.framework.stray_arguments import reject_stray, without_comment
 from ipc import exit_codes
 from ipc.lazy_import import on_demand
-from manage.change.operation import ChangeRejected, Dialogue, make_change, review_change
-from manage.change.review import Review
 from manage.cib_backend import Backend, BackendError
-from manage.configuration.agents_check import check_agent
-from manage.configuration.changed_objects import short_list, touched_names
-from manage.configuration.merge_documents import Conflict
-from manage.configuration.precommit_checks import CheckPolicy, check_configuration
-from manage.configuration.values_check import check_primitive
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.word_splitting import split_words
+from manage.configuration.change.operation import ChangeRejected, Dialogue, make_change, review_change
+from manage.configuration.change.review import Review
+from manage.configuration.checks.agents_check import check_agent
+from manage.configuration.checks.precommit_checks import CheckPolicy, check_configuration
+from manage.configuration.checks.values_check import check_primitive
+from manage.configuration.editing.changed_objects import short_list, touched_names
+from manage.configuration.editing.merge_documents import Conflict
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.word_splitting import split_words
 
 if TYPE_CHECKING:
     from crmsh.levels.configuration import change_review, configure_load_save

@@ -14,16 +14,16 @@ from crmsh.levels.configuration.generated_configuration import generated_configu
 from crmsh.levels.framework.command_framework import Cancelled, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
 from ipc.size_limits import IMPORT_BYTES_MAX
-from manage.actions.new_secrets import can_store_secrets, extract_secrets, store_secrets
-from manage.actions.secrets import Secret
-from manage.change.review import Review
 from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option, UsageError, parse
 from manage.common.text_files import piped
-from manage.configuration.show import changed_objects, text_of
+from manage.configuration.change.review import Review
+from manage.configuration.editing.show import changed_objects, text_of
 from manage.importers import active_nodes
 from manage.importers.procedure import PreparedImport, check_nodes, install_files, prepare_import
 from manage.importers.proposal import Place, Proposal, Source, format_preview_notes
+from manage.resources.secrets.new_secrets import can_store_secrets, extract_secrets, store_secrets
+from manage.resources.secrets.secrets import Secret
 
 _OPTIONS = (Option("start-on", ("--start-on",), value=REQUIRED),)
 

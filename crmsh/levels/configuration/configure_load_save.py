@@ -23,24 +23,24 @@ from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import LanguageError
 from manage.common.error_conversion import file_errors_as_failure
 from manage.common.text_files import is_xml, piped, text_of
-from manage.configuration.changed_objects import touched_names
-from manage.configuration.declared_file import DeclaredFile
-from manage.configuration.from_json import is_json
-from manage.configuration.load_files import (
+from manage.configuration.apply.declared_file import DeclaredFile
+from manage.configuration.editing.changed_objects import touched_names
+from manage.configuration.editing.from_json import is_json
+from manage.configuration.editing.load_files import (
     configuration_of,
     load_configuration,
     load_xml,
     parse_text,
     replace_keeping_secrets,
 )
-from manage.configuration.load_objects import load_objects, replace_objects, update_from_xml
-from manage.configuration.object_sort_order import as_loaded
-from manage.configuration.outdated_copy import require_current_copy
-from manage.configuration.show import changed_objects, in_document_order, select, xml_of
-from manage.configuration.show import text_of as shown
-from manage.configuration.undeclared_values import UndeclaredValues
-from manage.language.parsed_objects import ConfigurationObject
-from manage.language.typo_warnings import warnings_for_object
+from manage.configuration.editing.load_objects import load_objects, replace_objects, update_from_xml
+from manage.configuration.editing.object_sort_order import as_loaded
+from manage.configuration.editing.show import changed_objects, in_document_order, select, xml_of
+from manage.configuration.editing.show import text_of as shown
+from manage.configuration.editing.undeclared_values import UndeclaredValues
+from manage.configuration.language.parsed_objects import ConfigurationObject
+from manage.configuration.language.typo_warnings import warnings_for_object
+from manage.configuration.versions.outdated_copy import require_current_copy
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:

@@ -9,14 +9,18 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Diff, Names, Settings, Text
 from crmsh.shell.external_programs import draw
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.advised_timeouts import (
+from manage.configuration.checks.verify import verify
+from manage.configuration.editing.advised_timeouts import (
     OperationTimeout,
     apply_advised_timeouts,
     operation_timeouts,
 )
-from manage.configuration.conflict_resolution import rebase
-from manage.configuration.graphviz_output import dot_of
-from manage.configuration.predicted_actions import (
+from manage.configuration.editing.conflict_resolution import rebase
+from manage.configuration.editing.graphviz_output import dot_of
+from manage.configuration.editing.properties import PROPERTY_DEFAULTS, naming_notice, property_value
+from manage.configuration.editing.text_diff import configuration_differences
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.state.command_outcomes.predicted_actions import (
     actions_of,
     capacities_of,
     placement_of,
@@ -24,10 +28,6 @@ from manage.configuration.predicted_actions import (
     prediction_of,
     scores_of,
 )
-from manage.configuration.properties import PROPERTY_DEFAULTS, naming_notice, property_value
-from manage.configuration.verify import verify
-from manage.configuration.working_copy import WorkingCopy
-from manage.text_diff import configuration_differences
 
 
 class OperationTimeouts(Struct, frozen=True):

@@ -11,8 +11,8 @@ from crmsh.levels.framework.command_framework import CommandError, Completion, S
 from crmsh.levels.framework.confirmations import is_attended
 from crmsh.shell.autosave import store_of
 from ipc.tool_error import Failure
-from manage.configuration.changed_objects import short_list
-from manage.configuration.saved_changes import SavedChanges
+from manage.configuration.editing.changed_objects import short_list
+from manage.configuration.editing.saved_changes import SavedChanges
 
 
 class RecoverableSessions(Struct, frozen=True):

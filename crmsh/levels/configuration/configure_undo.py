@@ -12,15 +12,15 @@ from crmsh.levels.framework.dry_run import run_dry
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.integer_parsing import is_number
 from ipc.tool_error import Failure
-from manage.actions.undo import ReportingProgress, description_of, undo_change, undo_edit, way_back
-from manage.configuration.archived_versions import (
+from manage.configuration.versions.archived_versions import (
     Checkpoint,
     last_archived_change,
     load_version,
     read_archived_versions,
 )
-from manage.configuration.archived_versions import checkpoints as checkpoints_of
-from manage.configuration.recorded_changes import RecordedChange
+from manage.configuration.versions.archived_versions import checkpoints as checkpoints_of
+from manage.configuration.versions.recorded_changes import RecordedChange
+from manage.configuration.versions.undo import ReportingProgress, description_of, undo_change, undo_edit, way_back
 
 CHECKPOINTS_SHOWN = 21
 """The number of versions that `checkpoints` compares."""

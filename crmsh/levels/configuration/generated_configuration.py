@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from crmsh.levels.framework.command_framework import ShellSession
-from manage.change.review import Review
-from manage.configuration.as_json import ConfigurationObjects, exported
-from manage.configuration.show import changed_objects
-from manage.simulation.json_output import PlannedAction, planned_actions
+from manage.configuration.change.review import Review
+from manage.configuration.editing.as_json import ConfigurationObjects, exported
+from manage.configuration.editing.show import changed_objects
+from manage.state.simulation.json_output import PlannedAction, planned_actions
 
 
 class GeneratedConfiguration(ConfigurationObjects, frozen=True):

@@ -8,7 +8,7 @@ from cib.upgrade.upgrade_steps import Upgrade
 from cib.upgrade.upgrade_steps import upgrade as upgraded
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Value
-from manage.change.raw_requests import upgrade_schema
+from manage.configuration.change.raw_requests import upgrade_schema
 
 
 def schema(session: ShellSession, arguments: list[str]) -> None:

@@ -15,9 +15,9 @@ from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import source
 from crmsh.shell.external_programs import edit_file
 from manage.common.option_parser import named_values
-from manage.language.parsed_objects import ConfigurationObject
-from manage.language.quoting_and_highlighting import Writer
-from manage.language.xml_conversion import write
+from manage.configuration.language.parsed_objects import ConfigurationObject
+from manage.configuration.language.quoting_and_highlighting import Writer
+from manage.configuration.language.xml_conversion import write
 from manage.wizards.definition import load as load_wizard
 from manage.wizards.definition import names
 from manage.wizards.saved_parameters import ParameterStore

@@ -27,13 +27,13 @@ from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.shell.completion_sources import REQUIRED, source
 from ipc.lazy_import import on_demand
 from ipc.tool_error import Failure
-from manage.actions.new_secrets import can_store_secrets, store_secrets
-from manage.change.review import Review
 from manage.common.option_parser import named_values
-from manage.configuration.sections import RESOURCES, kind_of, object_id
-from manage.configuration.show import changed_objects, text_of
-from manage.effects.goals import Goal, Wanted
-from manage.status.queries import active_nodes
+from manage.configuration.change.review import Review
+from manage.configuration.editing.sections import RESOURCES, kind_of, object_id
+from manage.configuration.editing.show import changed_objects, text_of
+from manage.resources.secrets.new_secrets import can_store_secrets, store_secrets
+from manage.state.command_outcomes.goals import Goal, Wanted
+from manage.state.status.queries import active_nodes
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import FilledWizard, WizardError, fill, is_wanted, problem_of
 from manage.wizards.autodetect import with_detected_values
@@ -44,14 +44,14 @@ from manage.wizards.generated_secrets import generated_secrets
 
 if TYPE_CHECKING:
     from crmsh.levels.operation import cluster_health
-    from host.sbd import timing as sbd_timing
+    from manage.fencing.sbd.setup import timing as sbd_timing
     from manage.wizards import drbd_checks, drbd_setup, preflight
     from manage.wizards.postgresql_checks import Checked
 else:
     drbd_checks = on_demand("manage.wizards.drbd_checks")
     drbd_setup = on_demand("manage.wizards.drbd_setup")
     preflight = on_demand("manage.wizards.preflight")
-    sbd_timing = on_demand("host.sbd.timing")
+    sbd_timing = on_demand("manage.fencing.sbd.setup.timing")
     cluster_health = on_demand("crmsh.levels.operation.cluster_health")
 
 _LONGEST_DIALOG = 5

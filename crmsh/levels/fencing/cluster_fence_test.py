@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt
-from host.health.checks_on_nodes import misdirected_bmcs
 from ipc.text.control_characters import join_lines
 from ipc.text.formatting import align_columns
-from manage.actions.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
 from manage.drill.failover_forecast import Fate
 from manage.drill.fencing_reset import Measurement, plan_reset, require_safe, reset_node
+from manage.fencing.devices.fence_device_checks import FencingTest, check_all_devices, known_node, slow_device_warnings
+from manage.health.checks_on_nodes import misdirected_bmcs
 
 _HEAD = ("device", "tested from", "target", "result", "time")
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from host.sbd import setup
 from ipc.system.node_name import local_node_name
-from manage.actions import watchdog_devices
-from manage.actions.sbd import query_sbd_daemons
-from manage.actions.shared_disks import device_path, split_disks
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.fencing.sbd.inspection import watchdog_devices
+from manage.fencing.sbd.inspection.disks_and_daemons import query_sbd_daemons
+from manage.fencing.sbd.inspection.shared_disks import device_path, split_disks
+from manage.fencing.sbd.setup import setup
 
 STAGE = "sbd"
 OPTIONS = (

@@ -12,11 +12,16 @@ from crmsh.levels.configuration.commit_dialogue import ShellDialogue
 from crmsh.levels.configuration.configure_commit import commit_generated
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
-from host.health.checks_on_nodes import misdirected_bmcs
 from ipc.access.secret_masking import is_secret
-from manage.actions.fence_agent_detection import SuitableAgent, suggest_agents
-from manage.actions.fence_device_coverage import nodes_without_device, nodes_without_level
-from manage.actions.fence_device_setup import (
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.change.review import Review
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.show import changed_objects, text_of
+from manage.configuration.language.parse import parse_line
+from manage.drill.forecast_inputs import quorum_evidence
+from manage.fencing.devices.fence_agent_detection import SuitableAgent, suggest_agents
+from manage.fencing.devices.fence_device_coverage import nodes_without_device, nodes_without_level
+from manage.fencing.devices.fence_device_setup import (
     DeviceArguments,
     InvalidDeviceArgument,
     MissingParameter,
@@ -27,15 +32,10 @@ from manage.actions.fence_device_setup import (
     questions,
     require_separate_bmcs,
 )
-from manage.actions.new_secrets import can_store_secrets, extract_secrets, store_secrets
-from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
-from manage.change.review import Review
-from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.load_objects import load_objects
-from manage.configuration.show import changed_objects, text_of
-from manage.drill.forecast_inputs import quorum_evidence
-from manage.language.parse import parse_line
-from manage.status.fencing_limits import SetupAdvice, setup_advice
+from manage.health.checks_on_nodes import misdirected_bmcs
+from manage.health.findings.fencing_limits import SetupAdvice, setup_advice
+from manage.resources.agents.metadata import AgentMetadata, agent_types, read_metadata
+from manage.resources.secrets.new_secrets import can_store_secrets, extract_secrets, store_secrets
 from stonith.messages import DeviceAnswer
 
 

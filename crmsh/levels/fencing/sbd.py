@@ -21,11 +21,10 @@ from crmsh.levels.framework.command_framework import (
 )
 from crmsh.levels.framework.confirmations import with_confirmation_flags
 from crmsh.shell.completion_sources import source
-from host.sbd import changes
-from host.sbd.changes import Request, cluster_nodes, query_all
-from manage.actions.edit_configuration import read_copy
-from manage.actions.procedure import exclusive
-from manage.actions.sbd import (
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.properties import property_value
+from manage.fencing.sbd.inspection.disks_and_daemons import (
     SbdDaemon,
     Slot,
     configured_disks,
@@ -34,10 +33,11 @@ from manage.actions.sbd import (
     read_timeouts,
     reader_of,
 )
-from manage.actions.sbd_fence_devices import sbd_devices
-from manage.actions.shared_disks import device_path, split_disks
-from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.properties import property_value
+from manage.fencing.sbd.inspection.sbd_fence_devices import sbd_devices
+from manage.fencing.sbd.inspection.shared_disks import device_path, split_disks
+from manage.fencing.sbd.setup import changes
+from manage.fencing.sbd.setup.changes import Request, cluster_nodes, query_all
+from manage.procedures.procedure import exclusive
 from stonith.sbd import (
     SETTINGS,
 )

@@ -6,21 +6,21 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import require_live_cib, with_confirmation_flags
 from crmsh.levels.framework.dispatch import check_skill_level
-from host.health.sbd_findings import ADVISORY, sbd_subset, watchdog_subset
-from host.sbd import repair, timing
-from host.sbd.changes import cluster_nodes
 from ipc.tool_error import Failure
-from manage.actions import sbd_checks
-from manage.actions.edit_configuration import read_copy
-from manage.actions.sbd import (
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.properties import mixed_naming_notices
+from manage.fencing.sbd.health.sbd_findings import ADVISORY, sbd_subset, watchdog_subset
+from manage.fencing.sbd.inspection import sbd_checks
+from manage.fencing.sbd.inspection.disks_and_daemons import (
     SbdDaemon,
     configured_disks,
     longest_wait,
     query_sbd_daemons,
 )
-from manage.actions.sbd_inspection import read_disks
-from manage.configuration.properties import mixed_naming_notices
-from manage.status.health_finding import WRONG, Finding
+from manage.fencing.sbd.inspection.sbd_inspection import read_disks
+from manage.fencing.sbd.setup import repair, timing
+from manage.fencing.sbd.setup.changes import cluster_nodes
+from manage.health.findings.health_finding import WRONG, Finding
 
 _UNRELIABLE = (sbd_checks.UNWATCHED, sbd_checks.MSGWAIT)
 """The findings that fail `crm sbd status` at any level."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from crmsh.levels.framework.command_framework import ShellSession
-from manage.actions.edit_configuration import edit
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.edit_configuration import edit
+from manage.configuration.editing.working_copy import WorkingCopy
 
 FORCE_WORDS = ("force", "-f", "--force")
 

@@ -23,7 +23,7 @@ from ipc.system.node_name import local_node_name
 from ipc.text.control_characters import as_one_message, escape_controls
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend, read_cib
-from manage.language.word_splitting import Word
+from manage.configuration.language.word_splitting import Word
 
 if TYPE_CHECKING:
     from cib.values.validation_reports import Report
@@ -31,21 +31,21 @@ if TYPE_CHECKING:
     from crmsh.levels.framework import json_documents
     from crmsh.shell import external_programs
     from crmsh.shell.autosave import Autosave
-    from manage.configuration import working_copy
-    from manage.configuration.working_copy import WorkingCopy
-    from manage.effects.goals import Goal
-    from manage.effects.prediction import PredictedEffects
+    from manage.configuration.editing import working_copy
+    from manage.configuration.editing.working_copy import WorkingCopy
+    from manage.configuration.language import quoting_and_highlighting
     from manage.frontend.actions.dry_run import MemoryBackend
-    from manage.history.history_session import HistoryBrowser
-    from manage.language import quoting_and_highlighting
-    from manage.simulation.editable_status import StatusCopy
-    from manage.status import queries
+    from manage.state.command_outcomes.goals import Goal
+    from manage.state.command_outcomes.prediction import PredictedEffects
+    from manage.state.history.history_session import HistoryBrowser
+    from manage.state.simulation.editable_status import StatusCopy
+    from manage.state.status import queries
 else:
     json_documents = on_demand("crmsh.levels.framework.json_documents")
-    quoting_and_highlighting = on_demand("manage.language.quoting_and_highlighting")
+    quoting_and_highlighting = on_demand("manage.configuration.language.quoting_and_highlighting")
     external_programs = on_demand("crmsh.shell.external_programs")
-    queries = on_demand("manage.status.queries")
-    working_copy = on_demand("manage.configuration.working_copy")
+    queries = on_demand("manage.state.status.queries")
+    working_copy = on_demand("manage.configuration.editing.working_copy")
 
 _LONG_LINES = 10
 """Output with fewer lines fits on any terminal and is never paged."""

@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import Command, Level, level_below
 from crmsh.levels.root import LEVEL as ROOT
-from manage.language.keywords import KEYWORDS
-from manage.language.word_splitting import Word, split_words
+from manage.configuration.language.keywords import KEYWORDS
+from manage.configuration.language.word_splitting import Word, split_words
 
 EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?")
 """Commands that are available at every level."""

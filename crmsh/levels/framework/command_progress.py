@@ -8,13 +8,13 @@ from functools import partial
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.tool_error import Failure
-from manage.actions import wait_idle
-from manage.actions.resource_restart import Recovered, RestartProgress
-from manage.actions.wait_idle import WAIT_LIMIT_MS, OperationFailed, plans_of
-from manage.change.review import Review
 from manage.cib_backend import Backend
-from manage.effects.verdict import Verdict
-from manage.effects.watching import ChangeWatch
+from manage.configuration.change.review import Review
+from manage.procedures import wait_idle
+from manage.procedures.wait_idle import WAIT_LIMIT_MS, OperationFailed, plans_of
+from manage.resources.operations.resource_restart import Recovered, RestartProgress
+from manage.state.command_outcomes.verdict import Verdict
+from manage.state.command_outcomes.watching import ChangeWatch
 
 REPORTED_BYTES_MAX = 500_000
 """The largest CIB for which the outcome is reported without -w. The scheduler run would take too long above it."""

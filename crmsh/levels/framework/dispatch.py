@@ -26,9 +26,9 @@ from ipc.lazy_import import on_demand
 from ipc.tool_error import INVALID_CHARACTER_MESSAGE, Failure, format_os_error, is_invalid_character_error
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
 from manage.common.ssh_policy import ssh_policy
-from manage.language.keywords import OBJECT_WORDS
-from manage.language.paste_errors import line_start_hint
-from manage.language.word_splitting import UnbalancedQuote, Word, split_words
+from manage.configuration.language.keywords import OBJECT_WORDS
+from manage.configuration.language.paste_errors import line_start_hint
+from manage.configuration.language.word_splitting import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
     from crmsh.levels.framework import command_progress, internal_errors

@@ -16,7 +16,7 @@ from crmsh.levels.framework.dry_run import lacks_dry_run
 from crmsh.levels.root import LEVEL as ROOT
 from heartbeat.config.ha_cf_reference import DIRECTIVES, IGNORED_SECTION
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES, usage_of
+from manage.configuration.language.keywords import KEYWORD_ALIASES, OBJECT_WORDS, USAGES, usage_of
 
 SHELL_HELP = """\
 Available at every level:

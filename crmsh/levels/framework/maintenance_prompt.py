@@ -6,11 +6,11 @@ from collections.abc import Callable
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import can_prompt
-from manage.actions.edit_configuration import read_copy
-from manage.actions.maintenance_end import interruptions_after_maintenance
-from manage.change.operation import reject_fencing
-from manage.change.review import Review
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.change.operation import reject_fencing
+from manage.configuration.change.review import Review
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.maintenance_end import interruptions_after_maintenance
 
 
 def confirm_resuming(session: ShellSession, change: Callable[[WorkingCopy], object]) -> None:

@@ -12,12 +12,12 @@ from crmsh.levels.framework.json_documents import Files
 from crmsh.levels.setup import console_service
 from crmsh.levels.setup.setup_options import converted
 from heartbeat.config.ha_cf_values import node_name
-from host.backups import procedures
-from host.corosync.node_list import is_address
-from host.joining.machine_setup import reject_on_remote_node
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name, local_node_name
+from manage.backups import procedures
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.stack.corosync.node_list import is_address
 
 
 @with_confirmation_flags

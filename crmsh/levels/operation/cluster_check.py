@@ -7,12 +7,12 @@ import time
 from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from host.health.setup_checks import check_nodes
-from host.joining.machine_setup import reject_on_remote_node
-from manage.status.display_words import finding_lines
-from manage.status.health_finding import RISK, WRONG
-from manage.status.health_finding import Finding as Line
-from manage.status.merged_findings import merge_equal
+from manage.health.findings.health_finding import RISK, WRONG
+from manage.health.findings.health_finding import Finding as Line
+from manage.health.findings.merged_findings import merge_equal
+from manage.health.node_checks.setup_checks import check_nodes
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.state.status.display_words import finding_lines
 
 
 class CheckFindings(Struct, frozen=True):

@@ -19,13 +19,13 @@ from manage.common.crm_syntax_errors import did_you_mean
 from manage.drill import forecast_output
 from manage.drill.failover_forecast import Forecaster, abbreviated_list
 from manage.drill.forecast_inputs import gather
-from manage.status.health_finding import WRONG
+from manage.health.findings.health_finding import WRONG
 
 if TYPE_CHECKING:
     from crmsh.levels.operation import cluster_drill_live, cluster_drill_random
-    from host.health.failover import planned
+    from manage.health.failover_readiness import planned
 else:
-    planned = on_demand("host.health.failover.planned")
+    planned = on_demand("manage.health.failover_readiness.planned")
     cluster_drill_random = on_demand("crmsh.levels.operation.cluster_drill_random")
     cluster_drill_live = on_demand("crmsh.levels.operation.cluster_drill_live")
 

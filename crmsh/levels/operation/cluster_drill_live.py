@@ -18,7 +18,6 @@ from crmd.running_drill_record import KINDS, Kind
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib
-from host.health.failover.planned import current_failover
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
@@ -26,6 +25,7 @@ from manage.common.option_parser import Parsed
 from manage.common.suggested_fix import advise
 from manage.drill.live import admission, report, runner
 from manage.drill.live.report import Plan
+from manage.health.failover_readiness.planned import current_failover
 
 _USAGE = (
     "drill [--move NODE] [--stop NODE] [--reset NODE] [--ask COMMAND]… [--json] [-y|--yes] [-F|--force] [--dry-run]"

@@ -14,13 +14,13 @@ from crmsh.invocation.json_output import json_text
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
-from host.health.random_drill_request import build_request
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.option_parser import Parsed
 from manage.drill import random_drill_output
 from manage.drill.forecast_inputs import Evidence, gather
 from manage.drill.random_drill import SEEDS, Tally, run_simulator
+from manage.drill.random_drill_request import build_request
 from manage.drill.random_messages import Event, Played
 
 HOURS_MAX = 10_000

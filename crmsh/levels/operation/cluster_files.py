@@ -8,12 +8,12 @@ from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.operation.cluster_services import NodeResults, selected_nodes
-from host.health.service_files import live_data
-from host.restarting.cluster_services import COMMAND_TIMEOUT_S
-from manage.actions import compare_on_nodes, copy_to_nodes
-from manage.actions.compare_on_nodes import FileComparison, permissions_of
-from manage.actions.run_on_nodes import is_local_node
 from manage.cib_backend import BackendError
+from manage.nodes.remote_execution import compare_on_nodes, copy_to_nodes
+from manage.nodes.remote_execution.compare_on_nodes import FileComparison, permissions_of
+from manage.nodes.remote_execution.run_on_nodes import is_local_node
+from manage.nodes.restarting.cluster_services import COMMAND_TIMEOUT_S
+from manage.resources.service_files import live_data
 
 
 class FileComparisons(Struct, frozen=True):

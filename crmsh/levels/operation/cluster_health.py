@@ -11,16 +11,16 @@ from crmsh.invocation.json_output import json_text
 from crmsh.levels.fencing import sbd_health
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
-from host.health.runner import examine
 from ipc.lazy_import import on_demand
 from manage.common.suggested_fix import advise
-from manage.status.display_words import finding_lines
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_check_results import CheckResult, by_severity, check_results, failure_summary
-from manage.status.health_finding import UNSEEN, WELL, Finding
-from manage.status.merged_findings import merge_equal
-from manage.status.replication_status import ReplicaStatus
-from manage.status.text_layout import plural
+from manage.health.findings.health_check_results import CheckResult, by_severity, check_results, failure_summary
+from manage.health.findings.health_finding import UNSEEN, WELL, Finding
+from manage.health.findings.merged_findings import merge_equal
+from manage.health.runner import examine
+from manage.state.status.display_words import finding_lines
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.replication_status import ReplicaStatus
+from manage.state.status.text_layout import plural
 from pengine.explain.availability_types import Service
 
 if TYPE_CHECKING:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.confirmations import require_live_cib
-from host.setup.machine_state import machine_setup
 from ipc.text.control_characters import join_lines
+from manage.nodes.setup.machine_state import machine_setup
 
 
 def info(session: ShellSession, _: list[str]) -> None:

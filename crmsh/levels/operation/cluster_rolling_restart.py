@@ -11,18 +11,18 @@ from crmsh.levels.framework.command_framework import DRY_RUN_OPTIONS, CommandErr
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, require_live_cib, with_confirmation_flags
 from crmsh.levels.operation.cluster_drill_live import is_root_on_node
-from host.joining.machine_setup import reject_on_remote_node
-from host.rolling_restart import control
-from host.rolling_restart.control import Progress
-from host.rolling_restart.prediction import NodePlan
-from host.rolling_restart.run_state import Event, Run
 from ipc import exit_codes
-from manage.actions.rolling_restart_record import COMMAND
 from manage.cib_backend import own_name
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.durations import seconds
 from manage.common.option_parser import Parsed
-from manage.status.service_status import read_status_with_services
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.nodes.rolling_restart import control
+from manage.nodes.rolling_restart.control import Progress
+from manage.nodes.rolling_restart.prediction import NodePlan
+from manage.nodes.rolling_restart.run_state import Event, Run
+from manage.procedures.rolling_restart_record import COMMAND
+from manage.state.status.service_status import read_status_with_services
 
 _FOLLOW_S = 0.3
 _UPDATE_BYTES_MAX = 64 << 10

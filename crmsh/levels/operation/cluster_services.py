@@ -10,9 +10,9 @@ from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.confirmations import with_confirmation_flags
-from host.restarting.cluster_services import ClusterServices, all_nodes
-from manage.actions.run_on_nodes import NodeResult
-lazy from host.health.failover.planned import check_handover_before_stop
+from manage.nodes.remote_execution.run_on_nodes import NodeResult
+from manage.nodes.restarting.cluster_services import ClusterServices, all_nodes
+lazy from manage.health.failover_readiness.planned import check_handover_before_stop
 
 
 class NodeResults(Struct, frozen=True):

@@ -7,10 +7,10 @@ import time
 from cib.configuration import voters
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import require_live_cib
-from host.health.upgrade.on_nodes import UpgradeFindings, check_upgrade, obstacles, require_root
-from host.health.upgrade.supported_releases import query_unsupported_releases
-from host.joining.machine_setup import reject_on_remote_node
-from manage.status.display_words import finding_lines
+from manage.installation.upgrade_check.on_nodes import UpgradeFindings, check_upgrade, obstacles, require_root
+from manage.installation.upgrade_check.supported_releases import query_unsupported_releases
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.state.status.display_words import finding_lines
 
 
 def upgrade_check(session: ShellSession, arguments: list[str]) -> None:

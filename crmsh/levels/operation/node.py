@@ -17,9 +17,11 @@ from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.failover_warnings import check_destinations, warn_about_switchover
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import escape_controls, join_lines
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.fence_node import request_fencing
-from manage.actions.nodes import (
+from manage.cib_backend import own_name
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.fencing.devices.fence_node import request_fencing
+from manage.nodes.attributes_and_standby import (
     Lifetime,
     change_attribute,
     delete_attribute,
@@ -30,18 +32,16 @@ from manage.actions.nodes import (
     set_maintenance,
     set_standby,
 )
-from manage.cib_backend import own_name
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.goals import Goal, Wanted
-from manage.status.queries import node_is_online
+from manage.state.command_outcomes.goals import Goal, Wanted
+from manage.state.status.queries import node_is_online
 
 if TYPE_CHECKING:
     from crmsh.shell import value_completion
-    from manage.actions import voting_nodes
-    from manage.status import state_owners
+    from manage.nodes import voting_nodes
+    from manage.state.status import state_owners
 else:
-    state_owners = on_demand("manage.status.state_owners")
-    voting_nodes = on_demand("manage.actions.voting_nodes")
+    state_owners = on_demand("manage.state.status.state_owners")
+    voting_nodes = on_demand("manage.nodes.voting_nodes")
     value_completion = on_demand("crmsh.shell.value_completion")
 
 

@@ -9,10 +9,10 @@ from cib.tree.xml import Element
 from cib.values.ticket_leases import lease_end
 from crmsh.levels.framework.autocommit import FORCE_WORDS
 from crmsh.levels.framework.command_framework import Command, CommandError, Completion, Level, ShellSession, commands
-from manage.actions.tickets import change_ticket, check_manual_grant, delete_ticket_state
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.status.model import TicketView
-from manage.tickets import SWITCHES, TicketAttributes, tickets
+from manage.geo_tickets.ticket_changes import change_ticket, check_manual_grant, delete_ticket_state
+from manage.geo_tickets.tickets import SWITCHES, TicketAttributes, tickets
+from manage.state.status.model import TicketView
 
 _VERBS = (*SWITCHES, "show", "time", "delete")
 _QUESTIONS = {

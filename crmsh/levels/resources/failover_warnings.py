@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 from cib.document import Document
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc.lazy_import import on_demand
-from manage.actions.edit_configuration import read_copy
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
 
 if TYPE_CHECKING:
-    from host.health.failover import planned
-    from manage.effects import prediction
-    from manage.replication import state_collection
+    from manage.health.failover_readiness import planned
+    from manage.resources.replication import state_collection
+    from manage.state.command_outcomes import prediction
 else:
-    planned = on_demand("host.health.failover.planned")
-    prediction = on_demand("manage.effects.prediction")
-    state_collection = on_demand("manage.replication.state_collection")
+    planned = on_demand("manage.health.failover_readiness.planned")
+    prediction = on_demand("manage.state.command_outcomes.prediction")
+    state_collection = on_demand("manage.resources.replication.state_collection")
 
 
 def warn_about_switchover(

@@ -6,7 +6,7 @@ from crmsh.levels.configuration.agent_commands import run_agent_action
 from crmsh.levels.framework.command_framework import Command, Level, ShellSession, commands
 from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from crmsh.levels.resources import resource_roles
-from manage.actions.edit_configuration import put_property, set_property
+from manage.configuration.change.edit_configuration import put_property, set_property
 
 
 def _set(session: ShellSession, arguments: list[str], value: str) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from crmd.client_errors import ClientError
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
 from manage.cib_backend import BackendError
-from manage.status.conditions import (
+from manage.state.status.conditions import (
     NO_DC,
     NODE_STATES,
     RESOURCE_SETTINGS,

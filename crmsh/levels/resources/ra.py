@@ -9,7 +9,15 @@ from crmsh.levels.configuration.agent_commands import examine_agent, validate_ag
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.framework.json_documents import Names
 from crmsh.levels.framework.stray_arguments import reject_stray
-from manage.agents.metadata import (
+from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.editing.option_listing import (
+    CLUSTER_OPTION_LIST,
+    DEVICE_OPTION_LIST,
+    options_text,
+    options_xml,
+)
+from manage.configuration.language.agent_names import find_agent, full_name
+from manage.resources.agents.metadata import (
     agent_types,
     describe,
     for_device,
@@ -18,9 +26,6 @@ from manage.agents.metadata import (
     read_metadata,
     standards,
 )
-from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.option_listing import CLUSTER_OPTION_LIST, DEVICE_OPTION_LIST, options_text, options_xml
-from manage.language.agent_names import find_agent, full_name
 
 _OPTION_LISTS = {
     **dict.fromkeys(("cluster", "pacemaker-based", "pacemaker-controld", "pacemaker-schedulerd"), CLUSTER_OPTION_LIST),

@@ -13,17 +13,17 @@ from crmsh.levels.framework.autocommit import FORCE_WORDS
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.stray_arguments import reject_stray
 from ipc.text.control_characters import join_lines
-from manage.actions.agent_tracing import trace as let_trace
-from manage.actions.agent_tracing import untrace as end_trace
-from manage.actions.cleanup_targets import check_resource, clean_up
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.failcounts import delete_failcount, failcounts_of, set_failcount
-from manage.actions.nodes import node_element
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.failures import failure_lines, failures_of
-from manage.status.pending_actions import describe_pending
-from manage.status.reader import read_status
-from manage.status.resource_location import primitive_names
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.attributes_and_standby import node_element
+from manage.resources.operations.agent_tracing import trace as let_trace
+from manage.resources.operations.agent_tracing import untrace as end_trace
+from manage.resources.operations.cleanup_targets import check_resource, clean_up
+from manage.resources.operations.failcounts import delete_failcount, failcounts_of, set_failcount
+from manage.state.status.failures import failure_lines, failures_of
+from manage.state.status.pending_actions import describe_pending
+from manage.state.status.reader import read_status
+from manage.state.status.resource_location import primitive_names
 
 
 class FailCountAttribute(Struct, frozen=True):

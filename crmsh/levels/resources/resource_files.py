@@ -12,17 +12,17 @@ from cib.configuration import voters
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import can_prompt, with_confirmation_flags
-from host.health.not_ready_attribute import mark_ready
-from host.health.service_files.comparison import ResourceFiles, accept_differences, files_in_use, inspect_files
-from host.health.service_files.copying import CopyPlan, copy_files, plan_copy
-from host.health.service_files.differences import Aspect, Change, Difference, summarised
-from host.health.service_files.items import Examined, Item, Kind
 from ipc import exit_codes
 from ipc.text.control_characters import printable
 from ipc.tool_error import Failure
 from manage.drill.forecast_output import columns
-from manage.status.background_health_results import expire_report
-from manage.status.failover_readiness import DataPlace
+from manage.health.failover_readiness.not_ready_attribute import mark_ready
+from manage.health.findings.background_health_results import expire_report
+from manage.resources.service_files.comparison import ResourceFiles, accept_differences, files_in_use, inspect_files
+from manage.resources.service_files.copying import CopyPlan, copy_files, plan_copy
+from manage.resources.service_files.differences import Aspect, Change, Difference, summarised
+from manage.resources.service_files.items import Examined, Item, Kind
+from manage.state.status.failover_readiness import DataPlace
 
 _COMPARED: dict[Kind, str] = {
     "directory": "owner and mode",

@@ -5,10 +5,10 @@ from __future__ import annotations
 from crmsh.levels.framework.autocommit import edit_and_report
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from ipc import exit_codes
-from manage.actions.edit_configuration import read_copy
-from manage.actions.forced_promotion import force_promotion, plan_forced_promotion, set_promotion_score
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.goals import Goal, Wanted
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.replication.forced_promotion import force_promotion, plan_forced_promotion, set_promotion_score
+from manage.state.command_outcomes.goals import Goal, Wanted
 
 
 def force_promote(session: ShellSession, arguments: list[str]) -> None:

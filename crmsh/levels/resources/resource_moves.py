@@ -10,14 +10,14 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.command_progress import print_progress, wait_until_idle
 from crmsh.levels.framework.stray_arguments import reject_stray
 from crmsh.levels.resources.failover_warnings import check_destinations, check_handover, warn_about_switchover
-from manage.actions import move_and_ban
-from manage.actions.edit_configuration import read_copy
-from manage.actions.move_constraints import clear_leftovers, lifetime_end
-from manage.actions.resource_move import check_move, move_and_wait
-from manage.actions.resource_parameters import find_resource
 from manage.cib_backend import read_cib
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations import move_and_ban
+from manage.resources.operations.move_constraints import clear_leftovers, lifetime_end
+from manage.resources.operations.resource_move import check_move, move_and_wait
+from manage.resources.operations.resource_parameters import find_resource
+from manage.state.status.queries import active_nodes
 
 KEEP = "--keep"
 """The `move` option that keeps the location constraint after the move."""

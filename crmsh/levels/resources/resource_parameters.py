@@ -11,20 +11,20 @@ from crmsh.levels.framework.json_documents import Value
 from crmsh.levels.framework.stray_arguments import reject_stray
 from ipc import exit_codes
 from ipc.access.secret_masking import shown
-from manage.actions.action_error import ActionError
-from manage.actions.edit_configuration import read_copy
-from manage.actions.postgresql_settings import merged_settings
-from manage.actions.resource_parameters import (
+from manage.common.action_error import ActionError
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.change.review import Review
+from manage.configuration.change.single_value import check_parameters
+from manage.configuration.checks.verify import verify
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.resource_parameters import (
     Written,
     delete_parameter,
     find_resource,
     get_parameter,
     set_parameter,
 )
-from manage.change.review import Review
-from manage.change.single_value import check_parameters
-from manage.configuration.verify import verify
-from manage.configuration.working_copy import WorkingCopy
+from manage.resources.replication.postgresql_settings import merged_settings
 
 
 def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:

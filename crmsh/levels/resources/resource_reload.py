@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec import Struct
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from manage.actions import resource_reload
-from manage.actions.resource_reload import InstanceReload
+from manage.resources.operations import resource_reload
+from manage.resources.operations.resource_reload import InstanceReload
 
 
 class ReloadReport(Struct, frozen=True):

@@ -12,18 +12,18 @@ from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.command_progress import print_progress
 from crmsh.levels.framework.maintenance_prompt import confirm_resuming
 from ipc.lazy_import import on_demand
-from manage.actions.resource_parameters import resources_named, set_meta_of
-from manage.actions.resource_roles import find_unmanaged, set_promotion
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.goals import Goal, Wanted
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.resource_parameters import resources_named, set_meta_of
+from manage.resources.operations.resource_roles import find_unmanaged, set_promotion
+from manage.state.command_outcomes.goals import Goal, Wanted
 
 if TYPE_CHECKING:
     from crmsh.levels.resources import resource_status
-    from manage.actions import resource_restart, safe_stop
+    from manage.resources.operations import resource_restart, safe_stop
 else:
-    resource_restart = on_demand("manage.actions.resource_restart")
+    resource_restart = on_demand("manage.resources.operations.resource_restart")
     resource_status = on_demand("crmsh.levels.resources.resource_status")
-    safe_stop = on_demand("manage.actions.safe_stop")
+    safe_stop = on_demand("manage.resources.operations.safe_stop")
 
 
 def _may_remove(session: ShellSession, what: str) -> bool:

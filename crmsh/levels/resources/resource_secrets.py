@@ -19,8 +19,8 @@ from crmsh.levels.setup.remote_administration import ask_secret
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import read_copy
-from manage.actions.secret_parameters import (
+from manage.configuration.change.edit_configuration import read_copy
+from manage.resources.secrets.secret_parameters import (
     StoredSecret,
     copy_secrets,
     remove_secret,
@@ -29,7 +29,7 @@ from manage.actions.secret_parameters import (
     stash_secret,
     store_secret,
 )
-from manage.actions.secrets import Delivery, Secret, other_nodes
+from manage.resources.secrets.secrets import Delivery, Secret, other_nodes
 
 
 class SecretResult(Struct, frozen=True):

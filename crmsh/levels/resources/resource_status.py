@@ -12,18 +12,19 @@ from crmsh.tools import crm_mon
 from crmsh.tools.crm_resource_operations import operation_history, operation_lines
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import join_lines
-from manage.actions.cleanup_targets import check_resource
-from manage.actions.edit_configuration import read_copy
-from manage.configuration.resource_references import constraints_of, refers_to
-from manage.configuration.show import text_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.resource_location import location_lines, places_of
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.resource_references import constraints_of, refers_to
+from manage.configuration.editing.show import text_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.cleanup_targets import check_resource
+from manage.state.status.resource_location import location_lines, places_of
 
 if TYPE_CHECKING:
-    from manage.configuration import as_json, predicted_actions
+    from manage.configuration.editing import as_json
+    from manage.state.command_outcomes import predicted_actions
 else:
-    as_json = on_demand("manage.configuration.as_json")
-    predicted_actions = on_demand("manage.configuration.predicted_actions")
+    as_json = on_demand("manage.configuration.editing.as_json")
+    predicted_actions = on_demand("manage.state.command_outcomes.predicted_actions")
 
 
 class Location(Struct, frozen=True):

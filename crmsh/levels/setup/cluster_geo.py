@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.setup_options import COMMON, applied, converted, parse_setup_options
 from heartbeat.ip_addresses import canonical_address, is_ipv6, is_loopback, parsed
-from host.joining.host_facts import addresses_of
-from host.setup import geo
-from manage.actions.ssh_logins import parse_login
 from manage.common.option_parser import REQUIRED, Option, Parsed, named_values
+from manage.geo_tickets import site_setup as geo
+from manage.nodes.joining.host_facts import addresses_of
+from manage.nodes.remote_execution.ssh_logins import parse_login
 
 _CLUSTERS = Option("clusters", ("-s", "--clusters"), value=REQUIRED)
 _SOURCE = Option("source", ("-c", "--cluster-node"), value=REQUIRED)

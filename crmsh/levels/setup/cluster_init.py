@@ -18,20 +18,20 @@ from crmsh.levels.setup.unattended_setup import read_secret_line
 from heartbeat.config.initial_timeouts import PATIENT, TOLERATED_FAULT_MS
 from heartbeat.corosync.timeouts import default_consensus_ms
 from heartbeat.ip_addresses import is_ipv6
-from host.corosync import local_corosync
-from host.joining.host_facts import interfaces
-from host.joining.interface_matching import find_interface, networks
-from host.joining.invitation_control import VALID_MIN
-from host.joining.messages import File, Interface
-from host.joining.static_cluster import KEY_CHARACTERS_MIN, local_links, parse_nodes
-from host.setup import creation, firewall
-from host.setup.creation import NewCluster, OptionalStage
-from host.setup.machine_state import SetupResult
 from ipc.system.node_name import local_node_name
-from manage.actions.fence_agent_detection import suggest_agents
-from manage.actions.procedure import exclusive
-from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.common.option_parser import Parsed
+from manage.fencing.devices.fence_agent_detection import suggest_agents
+from manage.nodes.joining.host_facts import interfaces
+from manage.nodes.joining.interface_matching import find_interface, networks
+from manage.nodes.joining.invitation_control import VALID_MIN
+from manage.nodes.joining.messages import File, Interface
+from manage.nodes.joining.static_cluster import KEY_CHARACTERS_MIN, local_links, parse_nodes
+from manage.nodes.remote_execution.ssh_logins import SshLogins, parse_login
+from manage.nodes.setup import creation, firewall
+from manage.nodes.setup.creation import NewCluster, OptionalStage
+from manage.nodes.setup.machine_state import SetupResult
+from manage.procedures.procedure import exclusive
+from manage.stack.corosync import local_corosync
 
 NAME_DEFAULT = "hacluster"
 _NAME = re.compile(r"\w[\w .-]{0,62}")

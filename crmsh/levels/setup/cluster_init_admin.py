@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from crmsh.levels.configuration import wizards
 from crmsh.levels.framework.command_framework import ShellSession
-from host.setup.admin_ip import RESOURCE, require_unused
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.nodes.setup.admin_ip import RESOURCE, require_unused
 
 STAGE = "admin"
 OPTIONS = (Option("admin_ip", ("-A", "--admin-ip"), value=REQUIRED),)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from host.stack import cluster_filesystem
-from host.stack.cluster_filesystem import Filesystem
-from manage.actions.shared_disks import split_disks
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.fencing.sbd.inspection.shared_disks import split_disks
+from manage.stack.procedures import cluster_filesystem
+from manage.stack.procedures.cluster_filesystem import Filesystem
 
 STAGES = {
     "gfs2": Option("gfs2", ("-g", "--gfs2-device"), value=REQUIRED),

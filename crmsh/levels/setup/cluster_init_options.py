@@ -25,12 +25,12 @@ from heartbeat.config.cluster_stack import ENGINES
 from heartbeat.config.ha_cf_values import whole_number
 from heartbeat.config.initial_timeouts import FAST, PATIENT, InitialTimeouts
 from heartbeat.messages import Engine
-from host.corosync.node_list import TRANSPORTS
-from host.joining.host_facts import interfaces
-from host.joining.interface_matching import networks
-from host.setup import firewall, ssh_access
-from manage.actions.ssh_logins import SshLogins
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.nodes.joining.host_facts import interfaces
+from manage.nodes.joining.interface_matching import networks
+from manage.nodes.remote_execution.ssh_logins import SshLogins
+from manage.nodes.setup import firewall, ssh_access
+from manage.stack.corosync.node_list import TRANSPORTS
 
 _DEADTIME_S_MAX = 600
 Step = Callable[[ShellSession, Parsed, SshLogins], object]

@@ -21,15 +21,15 @@ from crmsh.levels.setup.setup_options import (
 )
 from crmsh.levels.setup.unattended_setup import IF_NEEDED, JoinCommand, read_secret_line
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
-from host.joining.connection import PORT_DEFAULT
-from host.joining.invitation import Kind
-from host.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, invite, withdraw
-from host.joining.token import InvalidToken, JoinToken
-from host.setup import firewall, invitations, ssh_access
-from host.setup.join import JoinOptions, join_cluster
 from ipc.files.node_directories import NodeDirectories
-from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.nodes.joining.connection import PORT_DEFAULT
+from manage.nodes.joining.invitation import Kind
+from manage.nodes.joining.invitation_control import VALID_MIN, VALID_MIN_MAX, invite, withdraw
+from manage.nodes.joining.token import InvalidToken, JoinToken
+from manage.nodes.remote_execution.ssh_logins import SshLogins, parse_login
+from manage.nodes.setup import firewall, invitations, ssh_access
+from manage.nodes.setup.join import JoinOptions, join_cluster
 
 VALID = "--valid"
 _WITHDRAW = "--withdraw"

@@ -5,10 +5,10 @@ from __future__ import annotations
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.confirmations import with_confirmation_flags
 from heartbeat.config.ha_cf_values import BadValue, host
-from host.joining.machine_setup import runs_on_remote_node
-from host.setup.leave import leave_as_member
-from host.setup.remote_nodes import leave_as_remote
-from host.stack.links import change_address
+from manage.nodes.joining.machine_setup import runs_on_remote_node
+from manage.nodes.setup.leave import leave_as_member
+from manage.nodes.setup.remote_nodes import leave_as_remote
+from manage.stack.procedures.links import change_address
 
 
 @with_confirmation_flags

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmsh.levels.framework.command_framework import ShellSession
-from host.setup.rename import rename_cluster
+from manage.nodes.setup.rename import rename_cluster
 
 
 def rename(session: ShellSession, arguments: list[str]) -> None:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from crmsh.invocation.shadow_copies import shadow_path
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
-from host.install.installed_paths import console_install_command
 from ipc.lazy_import import on_demand
+from manage.installation.system.installed_paths import console_install_command
 
 if TYPE_CHECKING:
     from crmsh.levels.setup import console_service

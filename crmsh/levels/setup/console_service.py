@@ -15,10 +15,10 @@ from crmd.remote_access.users import RemoteUsers, read_users
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.setup.remote_administration import print_copy_results
-from host.access import remote_users, web_console
-from host.access.remote_users import TOKEN_ID_LENGTH, TOKEN_PREFIX, report_access, users_text
-from host.access.web_console import RunningConsole
-from manage.actions.run_on_nodes import command_error_text, is_local_node, known_nodes
+from manage.access import remote_users, web_console
+from manage.access.remote_users import TOKEN_ID_LENGTH, TOKEN_PREFIX, report_access, users_text
+from manage.access.web_console import RunningConsole
+from manage.nodes.remote_execution.run_on_nodes import command_error_text, is_local_node, known_nodes
 from pengine.local_timezone import process_zone
 
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")

@@ -5,11 +5,11 @@ from __future__ import annotations
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.setup.unattended_setup import IF_NEEDED
-from host.joining.machine_setup import reject_on_remote_node
-from host.setup.machine_state import SetupResult
-from host.setup.removal import remove_nodes
-from host.stack import qdevice_setup
 from manage.common.option_parser import Parsed
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.nodes.setup.machine_state import SetupResult
+from manage.nodes.setup.removal import remove_nodes
+from manage.stack.procedures import qdevice_setup
 
 _USAGE = (
     "remove [-F|--force] [-y|--yes] [-q|--quiet] [-c|--cluster-node] [--if-needed] [--powered-off] [--qdevice] [NODE…]"

@@ -15,14 +15,14 @@ from cib.values.scalars import leading_integer
 from crmd.remote_access.credential_files import DEFAULT_PORT
 from crmd.remote_access.users import is_user_name, read_users
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
-from host.access import remote_users
-from host.access.remote_users import users_text
 from ipc.access.user_groups import groups_of
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
-from manage.actions.acl_roles import NO_ROLE, ROLES, assign_role, describe_access
-from manage.actions.edit_configuration import edit
-from manage.actions.run_on_nodes import is_local_node, known_nodes
+from manage.access import remote_users
+from manage.access.acl_roles import NO_ROLE, ROLES, assign_role, describe_access
+from manage.access.remote_users import users_text
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.change.edit_configuration import edit
+from manage.nodes.remote_execution.run_on_nodes import is_local_node, known_nodes
 
 
 class RemoteUser(Struct, frozen=True):

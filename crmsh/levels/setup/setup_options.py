@@ -10,12 +10,12 @@ from contextlib import AbstractContextManager, contextmanager
 from crmsh.levels.framework.command_framework import YES, CommandError, ShellSession
 from crmsh.levels.framework.confirmations import FORCE, can_prompt
 from heartbeat.config.ha_cf_values import BadValue, node_name
-from host.setup.machine_state import node_name_for_setup
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import chosen_node_name
 from ipc.tool_error import format_os_error
-from manage.actions.ssh_logins import SshLogins, ssh_logins
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError, parse
+from manage.nodes.remote_execution.ssh_logins import SshLogins, ssh_logins
+from manage.nodes.setup.machine_state import node_name_for_setup
 
 COMMON = (
     Option("yes", YES),

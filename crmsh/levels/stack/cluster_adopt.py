@@ -7,16 +7,16 @@ from functools import partial
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.command_options import parse_options
 from crmsh.levels.framework.confirmations import require_live_cib, with_confirmation_flags
-from host.adoption import (
+from ipc.files.node_directories import NodeDirectories
+from ipc.system.node_name import local_node_name
+from manage.importers.pacemaker_and_heartbeat import (
     from_heartbeat,
     heartbeat_control,
     heartbeat_procedure,
     pacemaker_procedure,
 )
-from host.adoption.migration_summary import MigrationSummary
-from host.adoption.preflight import KEEP
-from ipc.files.node_directories import NodeDirectories
-from ipc.system.node_name import local_node_name
+from manage.importers.pacemaker_and_heartbeat.migration_summary import MigrationSummary
+from manage.importers.pacemaker_and_heartbeat.preflight import KEEP
 
 
 @with_confirmation_flags

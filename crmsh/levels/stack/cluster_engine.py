@@ -11,11 +11,10 @@ from crmsh.levels.framework.confirmations import require_live_cib, with_confirma
 from crmsh.levels.framework.json_documents import Value
 from crmsh.tools.heartbeat_status import ask_heartbeat
 from heartbeat.config.cluster_stack import ENGINES
-from host.adoption import cluster_stack_switch
-from host.joining.machine_setup import reject_on_remote_node
-from host.stack import engine_change
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.stack.procedures import cluster_stack_switch, engine_change
 
 
 @with_confirmation_flags

@@ -6,10 +6,10 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.stack.timing_documents import CorosyncTiming, NodeTimeouts
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.corosync import timeouts
-from host.corosync import local_corosync, node_list
-from host.corosync.config_rollout import Rollout
-from host.stack import failure_detection
 from ipc import exit_codes
+from manage.stack.corosync import local_corosync, node_list
+from manage.stack.corosync.config_rollout import Rollout
+from manage.stack.procedures import failure_detection
 
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
 

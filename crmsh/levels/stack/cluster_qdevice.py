@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.setup_options import converted
 from heartbeat.config.ha_cf_values import BadValue, whole_number
-from host.corosync import local_corosync, quorum_device
-from host.corosync.quorum_device import Device
-from host.stack import qdevice_setup
-from manage.actions.ssh_logins import SshLogins, parse_login
 from manage.common.option_parser import REQUIRED, Option, Parsed
+from manage.nodes.remote_execution.ssh_logins import SshLogins, parse_login
+from manage.stack.corosync import local_corosync, quorum_device
+from manage.stack.corosync.quorum_device import Device
+from manage.stack.procedures import qdevice_setup
 
 STAGE = "qdevice"
 _HOST, _PORT, _TIE_BREAKER = "--qnetd-hostname", "--qnetd-port", "--qdevice-tie-breaker"

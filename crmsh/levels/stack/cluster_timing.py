@@ -12,11 +12,11 @@ from crmsh.levels.stack import cluster_on_corosync
 from crmsh.levels.stack.timing_documents import Timing
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
-from host.corosync import local_corosync
-from host.stack import failure_detection
 from ipc import exit_codes
 from ipc.text.formatting import align_columns
-from manage.actions.heartbeat_timing import (
+from manage.common.durations import human_duration
+from manage.stack.corosync import local_corosync
+from manage.stack.native.heartbeat_timing import (
     keepalive_for,
     measure,
     measured_minimum,
@@ -25,7 +25,7 @@ from manage.actions.heartbeat_timing import (
     times_of,
     worst_of,
 )
-from manage.common.durations import human_duration
+from manage.stack.procedures import failure_detection
 
 DEADTIME_MS_LEAST = 50
 

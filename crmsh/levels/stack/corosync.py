@@ -31,14 +31,14 @@ from crmsh.tools.corosync_emulation import query_stack
 from heartbeat.config.corosync_conf import BadConf, encoded, readable, with_value, without_value
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
 from heartbeat.corosync import config_files
-from host.corosync import local_corosync, log_reading, node_list
-from host.health.link_status import Ring
-from host.stack import conf_editing, qdevice_setup
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
-from manage.actions.run_on_nodes import command_error_text, is_local_node
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.text_diff import differences
+from manage.configuration.editing.text_diff import differences
+from manage.health.node_checks.link_status import Ring
+from manage.nodes.remote_execution.run_on_nodes import command_error_text, is_local_node
+from manage.stack.corosync import local_corosync, log_reading, node_list
+from manage.stack.procedures import conf_editing, qdevice_setup
 
 _SECTIONS = ("totem", "logging", "quorum", "nodelist", "system", "resources", "nozzle", "uidgid")
 _USUAL = (

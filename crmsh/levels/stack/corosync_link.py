@@ -7,10 +7,10 @@ from msgspec import Struct
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.stack.corosync import on_corosync, report_difference
 from heartbeat.config.corosync_conf import parse, readable
-from host.corosync import link_settings, local_corosync, node_list
-from host.corosync.link_settings import CorosyncLink
-from host.stack import links
 from manage.common.option_parser import named_values
+from manage.stack.corosync import link_settings, local_corosync, node_list
+from manage.stack.corosync.link_settings import CorosyncLink
+from manage.stack.procedures import links
 
 
 class CorosyncLinks(Struct, frozen=True):

@@ -7,9 +7,9 @@ import shlex
 from crmd.remote_access.remote_node_certificates import DIRECTORY
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.command_options import parse_options
-from host.joining.machine_setup import reject_on_remote_node
-from host.stack.key_rotation import rotate_keys, rotate_remote_authority
 from ipc.files.node_directories import NodeDirectories
+from manage.nodes.joining.machine_setup import reject_on_remote_node
+from manage.stack.procedures.key_rotation import rotate_keys, rotate_remote_authority
 
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:

@@ -11,12 +11,12 @@ from crmsh.levels.framework.dispatch import check_skill_level
 from crmsh.levels.stack.corosync import on_corosync, report_difference
 from heartbeat.config.corosync_conf import parse
 from heartbeat.config.corosync_nodes import ID_MAX
-from host.backups.creation import stored_document
-from host.corosync import knet_rollout, link_settings, local_corosync, node_list
-from host.health.corosync_transport import about_transports, local_transport
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
-from manage.configuration.sles16_agents import unsupported_agents
+from manage.backups.creation import stored_document
+from manage.configuration.checks.sles16_agents import unsupported_agents
+from manage.health.node_checks.corosync_transport import about_transports, local_transport
+from manage.stack.corosync import knet_rollout, link_settings, local_corosync, node_list
 
 
 def health(session: ShellSession, arguments: list[str]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from heartbeat.file_changes import TimesNow
-from manage.actions.heartbeat_timing import Proposal
+from manage.stack.native.heartbeat_timing import Proposal
 
 
 class Timing(Struct, frozen=True):

@@ -5,10 +5,10 @@ from __future__ import annotations
 from cib.configuration import voteless_nodes, voters
 from cib.document import Document
 from ipc import exit_codes
-from manage.actions.procedure import ProcedureError
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
 from manage.drill.live.report import Plan
+from manage.procedures.procedure import ProcedureError
 
 
 def configured_node(document: Document, name: str) -> str:

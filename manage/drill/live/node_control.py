@@ -9,7 +9,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from crmd.running_drill_record import Kind
-from manage.actions.run_on_nodes import command_error_text, run_on
+from manage.nodes.remote_execution.run_on_nodes import command_error_text, run_on
 
 _ANSWER_S = 60
 _CHECK_SCRIPT = (

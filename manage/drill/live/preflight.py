@@ -16,15 +16,15 @@ from crmd import running_drill_record
 from crmd.messages import ClusterState, FencingChecked
 from crmd.recorded.fencer_adapter import devices_of
 from crmd.running_drill_record import DrillMark, Kind
-from manage.actions.cluster_lock import reject_unfinished
-from manage.actions.fence_device_checks import FencingTest
 from manage.common.suggested_fix import advise
-from manage.configuration.fencing_check import devices_for, unreached_nodes
+from manage.configuration.checks.fencing_check import devices_for, unreached_nodes
 from manage.drill import remediation_advice
 from manage.drill.failover_forecast import Forecaster, Loss, abbreviated_list, promotion_risk
 from manage.drill.forecast_inputs import Evidence
-from manage.replication.replica_sync_state import Replica, Sync
-from manage.status.failover_readiness import LOCAL_DATA, start_risks
+from manage.fencing.devices.fence_device_checks import FencingTest
+from manage.procedures.cluster_lock import reject_unfinished
+from manage.resources.replication.replica_sync_state import Replica, Sync
+from manage.state.status.failover_readiness import LOCAL_DATA, start_risks
 from pengine.constants import STOPPED
 from pengine.explain.availability_types import Service
 from pengine.working_set.cluster_model import Cluster, Node, Resource

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from manage.replication.replica_sync_state import Replica
+from manage.resources.replication.replica_sync_state import Replica
 
 
 class ReplicationWatch:

@@ -18,7 +18,7 @@ from manage.drill.live.client_probes import ProbePlan, ProbeResults
 from manage.drill.live.node_control import RejoinPlan
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.state_machine import DrillStateMachine
-from manage.history.incidents import describe_incident
+from manage.state.history.incidents import describe_incident
 from pengine.causes.incident_events import Code
 
 Verdict = Literal["passed", "passed, but not as foretold", "failed"]

@@ -24,8 +24,6 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import make_directory
 from ipc.tool_error import Failure
 from ipc.version import NAME, VERSION
-from manage.actions import cluster_lock
-from manage.actions.fence_device_checks import FencingTest, check_all_devices
 from manage.cib_backend import Backend, LiveBackend
 from manage.common.atomic_files import write_atomically
 from manage.drill.forecast_inputs import Evidence, gather, with_readings
@@ -35,12 +33,14 @@ from manage.drill.live.preflight import is_recent, readiness, unsupported
 from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.report import Plan, Report, lines, report
 from manage.drill.live.state_machine import Act, DrillStateMachine, Observation
-from manage.history.incidents import decode_incidents
-from manage.replication.state_collection import check_replication
-from manage.status.controller_status import fencing_views
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.model import ClusterStatus
-from manage.status.service_status import read_status_with_services
+from manage.fencing.devices.fence_device_checks import FencingTest, check_all_devices
+from manage.procedures import cluster_lock
+from manage.resources.replication.state_collection import check_replication
+from manage.state.history.incidents import decode_incidents
+from manage.state.status.controller_status import fencing_views
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.model import ClusterStatus
+from manage.state.status.service_status import read_status_with_services
 from pengine.explain.availability_types import failure_description
 
 DIRECTORY = "drills"

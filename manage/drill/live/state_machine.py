@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from crmd.incidents.records import Step
 from crmd.running_drill_record import RETURN_MS, START_EVERY_MS, DrillMark
-from manage.status.model import FencingView
+from manage.state.status.model import FencingView
 
 SETTLE_MS = 1500
 """How long the cluster must stay idle to count as stable. A recent event may not have reached the DC yet."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from functools import partial
 
 from cib.access.acls import Subject
-from manage.actions.acl_roles import ALL, LOOK, NO_ROLE, NOTHING, OPERATE, ROLE_DESCRIPTIONS, assign_role, role_of
-from manage.actions.edit_configuration import edit, set_property
+from manage.access.acl_roles import ALL, LOOK, NO_ROLE, NOTHING, OPERATE, ROLE_DESCRIPTIONS, assign_role, role_of
 from manage.cib_backend import Backend
+from manage.configuration.change.edit_configuration import edit, set_property
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 
 _COMMAND = "crm cluster remote role"

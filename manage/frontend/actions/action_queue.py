@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from cib.requests import Write
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.actions.undo import ReportingProgress, undo_change
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.precommit_checks import CheckPolicy
+from manage.configuration.checks.precommit_checks import CheckPolicy
+from manage.configuration.versions.undo import ReportingProgress, undo_change
 from manage.frontend.actions.audit_log import AuditLogger, Requester, end_record, start_record
 from manage.frontend.actions.catalogue import kind_of
 from manage.frontend.actions.confirmation import Confirmation, Signer, Version

@@ -5,15 +5,15 @@ from __future__ import annotations
 from functools import partial
 
 from ipc import exit_codes
-from manage.actions.action_error import ActionError
-from manage.actions.edit_configuration import read_copy, set_property
-from manage.actions.fence_device_checks import check_all_devices
-from manage.actions.tickets import change_ticket, check_manual_grant
 from manage.cib_backend import Backend
+from manage.common.action_error import ActionError
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.change.edit_configuration import read_copy, set_property
+from manage.fencing.devices.fence_device_checks import check_all_devices
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.tickets import SWITCHES, tickets
+from manage.geo_tickets.ticket_changes import change_ticket, check_manual_grant
+from manage.geo_tickets.tickets import SWITCHES, tickets
 
 
 def _property(name: str, value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from manage.change.operation import AcceptingRemovals
 from manage.cib_backend import Backend
-from manage.configuration.agents_check import AgentSource
+from manage.configuration.change.operation import AcceptingRemovals
+from manage.configuration.checks.agents_check import AgentSource
 from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.dry_run import MemoryBackend
 

@@ -15,21 +15,21 @@ from crmd.messages import WritesTried
 from ipc import exit_codes
 from ipc.change_intent import Intent, current_intent, intending
 from ipc.tool_error import Failure
-from manage.actions.resource_move import MoveUndone
-from manage.actions.wait_idle import PendingActions
 from manage.cib_backend import Backend
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.changed_objects import touched_names
-from manage.configuration.recorded_changes import RecordedChange, leading_intent
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.goals import Goal, Wanted
-from manage.effects.service_states import ServiceStates
-from manage.effects.watching import ChangeWatch
+from manage.configuration.editing.changed_objects import touched_names
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.versions.recorded_changes import RecordedChange, leading_intent
 from manage.frontend.actions.definitions import ActionDefinition, Order, needs_cluster, simulate_action
 from manage.frontend.actions.dry_run import MemoryBackend
 from manage.frontend.actions.job_records import DONE, FAILED, Job
 from manage.frontend.actions.memory_check import require_memory
-from manage.status.acl_filtered import with_membership
+from manage.procedures.wait_idle import PendingActions
+from manage.resources.operations.resource_move import MoveUndone
+from manage.state.command_outcomes.goals import Goal, Wanted
+from manage.state.command_outcomes.service_states import ServiceStates
+from manage.state.command_outcomes.watching import ChangeWatch
+from manage.state.status.acl_filtered import with_membership
 
 UNDO_JOB = "change.take-back"
 """The action that undoes a job. Its `name` is the job ID."""

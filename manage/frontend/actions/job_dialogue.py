@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.change.review import Review
+from manage.configuration.change.review import Review
 from manage.frontend.actions.approval import Approval, checksums
 from manage.frontend.actions.definitions import Order, ProgressCallback, ProgressDialogue
 from manage.frontend.actions.preview import Preview, approval_of, configuration_version, with_review

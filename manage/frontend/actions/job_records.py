@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.configuration.recorded_changes import RecordedChange
+from manage.configuration.versions.recorded_changes import RecordedChange
 from manage.frontend.actions.definitions import Order
 
 JOBS_MAX = 100

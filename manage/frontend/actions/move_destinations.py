@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from cib.configuration import bundle_nodes
-from manage.actions.resource_move import can_move
 from manage.frontend.actions.definitions import Order
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.status.model import ResourceView
-from manage.status.resource_location import find_views
+from manage.resources.operations.resource_move import can_move
+from manage.state.status.model import ResourceView
+from manage.state.status.resource_location import find_views
 
 MOVE, SWITCHOVER = MOVES = ("resource.move", "resource.switchover")
 _CHECKED_MOVES_MAX = 3000

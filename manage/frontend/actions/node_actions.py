@@ -7,18 +7,18 @@ from functools import partial
 
 from cib.document import Document
 from crmd.client import Client
-from manage.actions.action_error import ActionError
-from manage.actions.edit_configuration import read_copy
-from manage.actions.fence_node import fence_now
-from manage.actions.nodes import change_attribute, end_standby, node_element, set_maintenance
-from manage.actions.wait_idle import wait_until_idle
 from manage.cib_backend import Backend, BackendError
+from manage.common.action_error import ActionError
 from manage.common.error_conversion import client_errors_as
+from manage.configuration.change.edit_configuration import read_copy
+from manage.fencing.devices.fence_node import fence_now
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.simulation.editable_status import StatusCopy
-from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
-from manage.status.queries import node_is_online
+from manage.nodes.attributes_and_standby import change_attribute, end_standby, node_element, set_maintenance
+from manage.procedures.wait_idle import wait_until_idle
+from manage.state.simulation.editable_status import StatusCopy
+from manage.state.simulation.injected_events import OFFLINE, Injections, NodeModified
+from manage.state.status.queries import node_is_online
 
 
 def _standby(backend: Backend, order: Order, tell: ProgressCallback) -> None:

@@ -12,15 +12,13 @@ from cib.values.attribute_names import base_name
 from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.tool_error import Failure
-from manage.change.operation import ChangeRejected, reject_fencing
-from manage.change.review import Review
-from manage.configuration.agents_check import AgentSource
-from manage.configuration.precommit_checks import CheckPolicy
-from manage.configuration.sections import configuration_in
-from manage.configuration.working_copy import WorkingCopy
-from manage.effects.handover import handover_risks
-from manage.effects.prediction import PredictedEffects
-from manage.effects.preview_lines import preview_lines
+from manage.configuration.change.operation import ChangeRejected, reject_fencing
+from manage.configuration.change.review import Review
+from manage.configuration.checks.agents_check import AgentSource
+from manage.configuration.checks.precommit_checks import CheckPolicy
+from manage.configuration.editing.sections import configuration_in
+from manage.configuration.editing.text_diff import exact_differences
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.frontend.actions.approval import Approval, checksum, checksums
 from manage.frontend.actions.catalogue import command_of, danger_warning, title_of
 from manage.frontend.actions.definitions import ActionDefinition, Order, simulate_action
@@ -29,8 +27,10 @@ from manage.frontend.actions.memory_check import require_memory
 from manage.frontend.actions.move_destinations import MOVES
 from manage.frontend.actions.node_actions import FENCING_ACTIONS
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.simulation.unfenceable_nodes import out_of_reach
-from manage.text_diff import exact_differences
+from manage.state.command_outcomes.handover import handover_risks
+from manage.state.command_outcomes.prediction import PredictedEffects
+from manage.state.command_outcomes.preview_lines import preview_lines
+from manage.state.simulation.unfenceable_nodes import out_of_reach
 from pengine.gc_pause import paused_gc
 
 _UNPREDICTABLE = "The effect on the services cannot be predicted, because the configuration is invalid."

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from functools import partial
 
-from manage.actions.cleanup_targets import check_resource
-from manage.actions.edit_configuration import edit, read_copy
-from manage.actions.failure_cleanup import clean_up_failures
-from manage.actions.move_and_ban import Constrained, ban_from_node, move
-from manage.actions.move_constraints import clear_leftovers, move_constraints_of, node_of
-from manage.actions.resource_move import check_move, move_and_wait
-from manage.actions.resource_parameters import find_resource, set_meta_of
-from manage.actions.resource_roles import find_unmanaged, set_promotion
-from manage.actions.restart_with_ban import restart_with_expiring_ban
-from manage.change.operation import make_change
 from manage.cib_backend import Backend, BackendError, read_cib
 from manage.common.error_conversion import client_errors_as
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.change.operation import make_change
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.frontend.actions.definitions import ActionDefinition, Order, ProgressCallback, ProgressDialogue
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.status.reader import read_status
+from manage.resources.operations.cleanup_targets import check_resource
+from manage.resources.operations.failure_cleanup import clean_up_failures
+from manage.resources.operations.move_and_ban import Constrained, ban_from_node, move
+from manage.resources.operations.move_constraints import clear_leftovers, move_constraints_of, node_of
+from manage.resources.operations.resource_move import check_move, move_and_wait
+from manage.resources.operations.resource_parameters import find_resource, set_meta_of
+from manage.resources.operations.resource_roles import find_unmanaged, set_promotion
+from manage.resources.operations.restart_with_ban import restart_with_expiring_ban
+from manage.state.status.reader import read_status
 
 
 def _meta(attribute: str, value: str, backend: Backend, order: Order, tell: ProgressCallback) -> None:

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from manage.actions.move_constraints import leftovers
 from manage.frontend.actions.catalogue import KINDS, Order, title_of
 from manage.frontend.actions.definitions import needs_cluster
 from manage.frontend.actions.move_destinations import SWITCHOVER, promoted_nodes
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.permitted_actions import offers
-from manage.status.model import NodeView, ResourceView
-from manage.tickets import tickets
+from manage.geo_tickets.tickets import tickets
+from manage.resources.operations.move_constraints import leftovers
+from manage.state.status.model import NodeView, ResourceView
 
 
 class Choice(Struct, frozen=True):

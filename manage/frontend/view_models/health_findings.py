@@ -9,15 +9,15 @@ from msgspec import Struct
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.capitalisation import begun
 from manage.frontend.view_models.suggested_fixes import Way, remedy_view
-from manage.status.display_words import BUSY, OFF
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_check_results import CheckResult, check_results
-from manage.status.health_finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
-from manage.status.merged_findings import merge_equal
-from manage.status.model import ClusterStatus
-from manage.status.replication_status import ReplicaStatus
-from manage.status.service_health_checks import names_of
-from manage.status.stopped_resources import listed
+from manage.health.findings.health_check_results import CheckResult, check_results
+from manage.health.findings.health_finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
+from manage.health.findings.merged_findings import merge_equal
+from manage.health.findings.service_health_checks import names_of
+from manage.state.status.display_words import BUSY, OFF
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.model import ClusterStatus
+from manage.state.status.replication_status import ReplicaStatus
+from manage.state.status.stopped_resources import listed
 
 HEALTHY = "Cluster is healthy"
 INCOMPLETE = "No problem was found, but some checks were not run"

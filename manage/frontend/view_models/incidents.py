@@ -6,9 +6,16 @@ from msgspec import Struct
 
 from crmd.incidents.records import Incident
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.history.incidents import Availability, Incidents, availability, describe_incident, format_bounds, timeline
-from manage.status.display_words import OFF
-from manage.status.health_finding import RISK, WRONG
+from manage.health.findings.health_finding import RISK, WRONG
+from manage.state.history.incidents import (
+    Availability,
+    Incidents,
+    availability,
+    describe_incident,
+    format_bounds,
+    timeline,
+)
+from manage.state.status.display_words import OFF
 from pengine.causes.incident_events import Occurrence
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from manage.status.model import ClusterStatus
+from manage.state.status.model import ClusterStatus
 
 
 class Event(Struct, frozen=True):

@@ -12,14 +12,14 @@ from ipc import exit_codes
 from ipc.access.secret_masking import shown
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.fencing_check import fencing_device_sets
+from manage.configuration.checks.fencing_check import fencing_device_sets
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, choices, for_node
 from manage.frontend.view_models.health_findings import Trouble, health
 from manage.frontend.view_models.resources import ResourceStates, Row, service_rows
-from manage.status.display_words import BUSY, OFF
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ClusterStatus, NodeView
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.status.display_words import BUSY, OFF
+from manage.state.status.model import ClusterStatus, NodeView
 
 
 class Node(Struct, frozen=True):

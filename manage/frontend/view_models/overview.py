@@ -9,9 +9,9 @@ from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, choices, for_cluster
 from manage.frontend.view_models.health_findings import health
 from manage.frontend.view_models.permitted_actions import why_not_configured
-from manage.status.health_finding import WRONG
-from manage.status.model import UNKNOWN
-from manage.status.pending_actions import describe_pending
+from manage.health.findings.health_finding import WRONG
+from manage.state.status.model import UNKNOWN
+from manage.state.status.pending_actions import describe_pending
 
 
 class Overview(Struct, frozen=True):

@@ -10,18 +10,18 @@ from cib.values.scalars import format_score
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
-from manage.configuration.resource_references import constraints_of, refers_to
-from manage.configuration.sections import RESOURCES
-from manage.configuration.show import text_of
+from manage.configuration.editing.resource_references import constraints_of, refers_to
+from manage.configuration.editing.sections import RESOURCES
+from manage.configuration.editing.show import text_of
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice, choices, for_resource
 from manage.frontend.view_models.last_operations import Event, events
 from manage.frontend.view_models.resources import ResourceStates, Row, service_row, unloaded_row
 from manage.frontend.view_models.suggested_fixes import Way, remedy_view
-from manage.simulation.explanation_messages import cause, contribution
-from manage.simulation.placement_explanation import remedies_for, with_claims
-from manage.status.model import ResourceView
-from manage.status.resource_location import find_views
+from manage.state.simulation.explanation_messages import cause, contribution
+from manage.state.simulation.placement_explanation import remedies_for, with_claims
+from manage.state.status.model import ResourceView
+from manage.state.status.resource_location import find_views
 from pengine.explain.explanation_types import Explanation, NodeScore, PartView
 
 _NOT_KNOWN = "The placement cannot be explained, because your ACL hides part of the cluster."

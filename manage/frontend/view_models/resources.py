@@ -15,12 +15,12 @@ from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.action_buttons import Choice as Button
 from manage.frontend.view_models.action_buttons import row_buttons
 from manage.frontend.view_models.state_keywords import resource_state
-from manage.status.display_words import BUSY, OFF, STATE_WORDS, ShownState, node_names, shown_service, shown_state
-from manage.status.failures import FailureCount, failure_counts
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ClusterStatus, ResourceView
-from manage.status.service_health_checks import names_of
-from manage.status.stopped_resources import listed
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.health.findings.service_health_checks import names_of
+from manage.state.status.display_words import BUSY, OFF, STATE_WORDS, ShownState, node_names, shown_service, shown_state
+from manage.state.status.failures import FailureCount, failure_counts
+from manage.state.status.model import ClusterStatus, ResourceView
+from manage.state.status.stopped_resources import listed
 from pengine.explain.actual_state import combine
 from pengine.explain.availability_types import ActualState, Service
 

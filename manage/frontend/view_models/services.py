@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import ResourceStates
-from manage.status.display_words import OFF, URGENCY, ShownState, node_names
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.health_finding import RISK, WELL
+from manage.health.findings.health_finding import RISK, WELL
+from manage.state.status.display_words import OFF, URGENCY, ShownState, node_names
+from manage.state.status.failover_readiness import ServiceFailover
 from pengine.explain.availability_types import Service
 
 

@@ -6,9 +6,9 @@ runs on every eligible node.
 
 from __future__ import annotations
 
-from manage.status.display_words import BUSY, CONDITION_WORDS, OFF
-from manage.status.health_finding import RISK, WELL, WRONG
-from manage.status.model import ResourceView
+from manage.health.findings.health_finding import RISK, WELL, WRONG
+from manage.state.status.display_words import BUSY, CONDITION_WORDS, OFF
+from manage.state.status.model import ResourceView
 from pengine.explain.actual_state import PENDING_CONDITIONS
 from pengine.explain.availability_types import Condition
 

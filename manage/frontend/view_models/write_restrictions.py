@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from cib.access.acls import Subject, acls_apply, may_write_something
-from manage.actions.acl_roles import OPERATE, role_of
+from manage.access.acl_roles import OPERATE, role_of
 from manage.cib_backend import Backend
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot, SnapshotCache

@@ -13,11 +13,11 @@ from msgspec import Struct, field
 
 from cib.configuration import cluster_options, fencing_devices, fencing_topology
 from cib.values.scalars import is_name
-from manage.agents.metadata import read_metadata
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.cman.xml_elements import Tag, by_name, note_unused, pairs
 from manage.importers.proposal import Verdict
 from manage.importers.proposal_builder import ProposalBuilder
+from manage.resources.agents.metadata import read_metadata
 
 _BY_HAND = ("fence_manual", "fence_ack_manual")
 _BY_DISK = ("fence_sbd", "external/sbd")

@@ -9,15 +9,15 @@ from msgspec.structs import replace
 
 from cib.errors import ParseError
 from cib.tree.xml import parse
-from manage.actions.run_on_nodes import is_local_node
 from manage.common.text_files import is_xml
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.cman.fencing import convert_fencing, sbd_devices
 from manage.importers.cman.membership import node_names, note_membership
 from manage.importers.cman.quorum_disk import convert_quorum_disk
 from manage.importers.cman.services import convert_services
 from manage.importers.cman.xml_elements import Tag, new_builder
 from manage.importers.proposal import MigratedService, NotImported, Place, Proposal, Source
+from manage.nodes.remote_execution.run_on_nodes import is_local_node
 
 _MOST_BYTES = 1024 * 1024
 _WANTED_FILES = {"cluster": "the cluster.conf with the highest config_version", "clustat": "clustat's latest output"}

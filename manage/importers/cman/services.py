@@ -8,7 +8,7 @@ from graphlib import CycleError, TopologicalSorter
 from itertools import combinations, pairwise
 from pathlib import PurePosixPath
 
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.cman.agent_mapping import COUNTERPARTS, Counterpart
 from manage.importers.cman.failover_domains import STICKINESS, Domain, Domains
 from manage.importers.cman.recovery import Recovery, operations_of, recovery_of

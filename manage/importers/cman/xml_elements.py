@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from cib.tree.xml import Element, children, tag_of
+from manage.configuration.language.quoting_and_highlighting import always_quoted
 from manage.importers.proposal import NotImported, Place, PreviewNote, Verdict
 from manage.importers.proposal_builder import ProposalBuilder, format_pairs
-from manage.language.quoting_and_highlighting import always_quoted
 
 _YES, _NO = ("1", "yes", "on", "true"), ("0", "no", "off", "false")
 _SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400, "w": 604_800, "y": 31_536_000}

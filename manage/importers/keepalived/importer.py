@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, resources
 from manage.common.text_files import is_xml
-from manage.configuration.virtual_ip_check import virtual_ips
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.virtual_ip_check import virtual_ips
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.keepalived import notify_scripts
 from manage.importers.keepalived.files_per_node import settings_by_node
 from manage.importers.keepalived.placement import Placement, is_sticky

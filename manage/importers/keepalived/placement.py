@@ -12,13 +12,13 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
+from manage.configuration.language.word_splitting import quote
 from manage.importers.keepalived.resource_builder import ResourceBuilder, listed, operations
 from manage.importers.keepalived.resources import own_interfaces, require_interface
 from manage.importers.keepalived.script_checks import CHECK_SCRIPT_ADVICE, require_script
 from manage.importers.keepalived.settings import OWNER, Check, Instance, Tracked, link_of
 from manage.importers.keepalived.vrrp_groups import Service
 from manage.importers.proposal import NotImported, Verdict
-from manage.language.word_splitting import quote
 
 SCALE = 100
 _STAYS = 50_000

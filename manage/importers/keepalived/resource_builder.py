@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 
 from ipc.text.formatting import join_words
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.word_splitting import quote
 from manage.importers.attribute_names import is_available
 from manage.importers.proposal import PreviewNote
 from manage.importers.proposal_builder import ProposalBuilder, format_pairs
-from manage.language.word_splitting import quote
 
 _RETRY = "failure-timeout=60s"
 """Without an expiry, one timed-out start of a check would permanently ban all virtual IPs from its node."""

@@ -13,10 +13,10 @@ def cib(data, scratch):
     from cib.errors import CibError
     from cib.schema import validate
     from ipc.tool_error import Failure
-    from manage.configuration.show import text_of
-    from manage.configuration.verify import verify
-    from manage.configuration.working_copy import WorkingCopy
-    from manage.status.reader import read_status
+    from manage.configuration.checks.verify import verify
+    from manage.configuration.editing.show import text_of
+    from manage.configuration.editing.working_copy import WorkingCopy
+    from manage.state.status.reader import read_status
     from pengine.scheduler import schedule
     from pengine.unpack import unpack
 

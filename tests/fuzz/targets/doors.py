@@ -182,7 +182,7 @@ def machine(data, scratch):
 
 
 def _joining():
-    from host.joining.messages import Admitted, File
+    from manage.nodes.joining.messages import Admitted, File
 
     files = File("config", "ha.cf", seed("ha-cf/two-nodes"), 0o644), File("state", "secrets/a/b", b"c", 0o600)
     yield msgspec.msgpack.encode(Admitted(files))
@@ -191,12 +191,12 @@ def _joining():
 @target("joining: ", made=_joining)
 def joining(data, scratch):
     """From a stranger at the port, who is not let in; and to a new machine, which is as before when it gives up."""
-    from host.joining import connection, listener, messages, new_node_client
-    from host.joining.config_file_transfer import JoinFiles
-    from host.joining.invitation import Invitation
     from ipc.files.node_directories import NodeDirectories
     from ipc.tool_error import Failure
     from ipc.transport.framing import encode_frame
+    from manage.nodes.joining import connection, listener, messages, new_node_client
+    from manage.nodes.joining.config_file_transfer import JoinFiles
+    from manage.nodes.joining.invitation import Invitation
 
     class Secured(socket.socket):
         def getpeername(self):
@@ -285,10 +285,10 @@ def _browser(scratch):
     from console.web.application import application
     from console.web.local_login import LocalAuthenticator
     from console.web.security_middleware import RequestGuard
-    from host.health import assessment
     from manage.frontend.cib_source import FileOrigin
     from manage.frontend.cluster_snapshot import SnapshotCache
     from manage.frontend.page_render_thread import PageThread
+    from manage.health import assessment
 
     words = []
     entrance = LocalAuthenticator(

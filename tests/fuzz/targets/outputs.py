@@ -15,7 +15,7 @@ def agent_output(data, scratch):
     from ipc.text.fence_agent_errors import fence_agent_error
     from lrmd import agent_metadata
     from lrmd.classes.lsb import read_header
-    from manage.agents.metadata import parse_metadata
+    from manage.resources.agents.metadata import parse_metadata
     from stonith import agent_metadata as metadata
     from stonith import sbd
 
@@ -32,8 +32,8 @@ def agent_output(data, scratch):
 @target()
 def log(data, scratch):
     """Read from a file, told as a timeline, and masked for a report."""
-    from manage.history import log_files, log_filters, timeline, timeline_builder
-    from manage.report.secret_masking import Masking
+    from manage.state.history import log_files, log_filters, timeline, timeline_builder
+    from manage.support_report.secret_masking import Masking
 
     (scratch / "ha-log").write_bytes(data)
     entries = list(log_files.entries_between(scratch / "ha-log", "n1", 1, 2**40, UTC))
@@ -44,7 +44,7 @@ def log(data, scratch):
 @target()
 def program_output(data, scratch):
     """A web server's answer to an agent, what corosync-cpgtool prints, and an agent's own note of a process."""
-    from host.adoption.cpg_groups import read_groups
+    from manage.importers.pacemaker_and_heartbeat.cpg_groups import read_groups
     from ocf import processes
     from ocf.lib import http_client
 

@@ -76,7 +76,7 @@ def run_directory(data, scratch):
 
 
 def _backups():
-    from host.backups import archive
+    from manage.backups import archive
 
     origin = archive.BackupOrigin("n1", NOW, "1.0")
     whole = archive.to_bytes(archive.Backup(origin, b"<cib/>", (archive.SavedFile("config", "ha.cf", b"a", 0o644),)))
@@ -87,8 +87,8 @@ def _backups():
 @target("disk: a backup", made=_backups)
 def backup(data, scratch):
     """As the file itself, packed, and as the list of contents in one."""
-    from host.backups import archive
     from ipc.tool_error import Failure
+    from manage.backups import archive
 
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as file:
@@ -122,7 +122,7 @@ def report(data, scratch):
     """As a packed report for `crm history`, and as a compressed file."""
     from ipc.tool_error import Failure
     from manage.common.compression import unpacked
-    from manage.history.log_locations import open_source
+    from manage.state.history.log_locations import open_source
 
     (path := fresh(scratch) / "report").write_bytes(data)
     with suppress(Failure):
@@ -149,7 +149,7 @@ def saved_changes(data, scratch):
     """The uncommitted changes of a lost shell session."""
     from cib.tree.xml import parse_xml
     from ipc.tool_error import Failure
-    from manage.configuration.saved_changes import ChangeStore
+    from manage.configuration.editing.saved_changes import ChangeStore
 
     (scratch / "a.json").write_bytes(data)
     with suppress(Failure):

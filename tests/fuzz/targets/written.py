@@ -19,7 +19,7 @@ def ha_cf_change(data, scratch):
     """A good file stays good when a node comes and goes, and says what was asked for."""
     from heartbeat.config import ha_cf_editing as editing
     from heartbeat.config.ha_cf import parse_ha_cf
-    from manage.report.secret_masking import Masking
+    from manage.support_report.secret_masking import Masking
 
     def read(changed):
         result = parse_ha_cf(changed.encode(errors="surrogateescape"), scratch / "ha.cf", "n1")
@@ -85,11 +85,11 @@ def haresources(data, scratch):
 def corosync_conf(data, scratch):
     from heartbeat.config import corosync_conf as conf
     from heartbeat.corosync.quorum_settings import read_quorum
-    from host.adoption.corosync_conf import read_corosync_conf
-    from host.backups import corosync_files
-    from host.corosync import node_list
     from ipc.tool_error import Failure
-    from manage.report.secret_masking import Masking
+    from manage.backups import corosync_files
+    from manage.importers.pacemaker_and_heartbeat.corosync_conf import read_corosync_conf
+    from manage.stack.corosync import node_list
+    from manage.support_report.secret_masking import Masking
 
     said = conf.decoded(data)
     Masking().corosync_conf(said)
@@ -112,10 +112,10 @@ def corosync_conf(data, scratch):
 
 def _imported(data, scratch):
     from ipc.tool_error import Failure
-    from manage.configuration.working_copy import WorkingCopy
+    from manage.configuration.editing.working_copy import WorkingCopy
+    from manage.configuration.language.parse import parse_line
     from manage.importers.format_detection import propose
     from manage.importers.proposal import Source
-    from manage.language.parse import parse_line
     from tests.unit.crmsh.samples import EMPTY
 
     try:
@@ -147,11 +147,11 @@ def language(data, scratch):
     """What is taken in is shown as lines that can be taken in again."""
     from ipc.tool_error import Failure, is_invalid_character_error
     from manage.common.crm_syntax_errors import LanguageError
-    from manage.configuration.load_files import parse_text
-    from manage.configuration.load_objects import load_objects
-    from manage.configuration.show import text_of
-    from manage.configuration.verify import verify_cib
-    from manage.configuration.working_copy import WorkingCopy
+    from manage.configuration.checks.verify import verify_cib
+    from manage.configuration.editing.load_files import parse_text
+    from manage.configuration.editing.load_objects import load_objects
+    from manage.configuration.editing.show import text_of
+    from manage.configuration.editing.working_copy import WorkingCopy
     from tests.unit.crmsh.samples import TWO_NODES
 
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
@@ -173,8 +173,8 @@ def values(data, scratch):
     """Times of ISO 8601 and of people, durations, scores, lists of hosts, addresses and tokens."""
     from cib.values import date_formats, dates, scalars
     from console.privileged import sessions
-    from host.joining.token import InvalidToken, JoinToken
-    from manage.history.time_formats import parse_time
+    from manage.nodes.joining.token import InvalidToken, JoinToken
+    from manage.state.history.time_formats import parse_time
     from ocf.lib.http_client import PageError, read_url
     from stonith import host_mapping
 
@@ -217,7 +217,7 @@ def settings(data, scratch):
     """As crm.conf, as the console's list of other clusters, as a unit of systemd and as the name of a time zone."""
     from console.privileged.cluster_list_file import other_clusters
     from crmsh.invocation import preferences
-    from manage.agents.systemd_dependencies import settings_in
+    from manage.resources.agents.systemd_dependencies import settings_in
     from pengine.local_timezone import local_zone
 
     (path := fresh(scratch) / "crm" / "crm.conf").parent.mkdir(0o700)
@@ -246,7 +246,7 @@ def _wizards():
 def wizard(data, scratch):
     """Its name, and a line for each value."""
     from ipc.tool_error import Failure
-    from manage.configuration.load_files import parse_text
+    from manage.configuration.editing.load_files import parse_text
     from manage.wizards import arguments, definition
 
     name, *lines = text(data).split("\n")

@@ -8,9 +8,9 @@ import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.waiting import wait_for
-from lab.postgresql.cluster import Database, cluster, missing
-from lab.testbed.single_node import Machine
-from lab.testbed.systemd_node import unavailable
+from tests.drivers.postgresql.cluster import Database, cluster, missing
+from tests.drivers.testbed.single_node import Machine
+from tests.drivers.testbed.systemd_node import unavailable
 from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]

@@ -8,8 +8,8 @@ import pytest
 
 from lab.namespaces.node import WaitTimeout
 from lab.namespaces.waiting import wait_for
-from lab.testbed.single_node import Machine
-from lab.testbed.systemd_node import unavailable
+from tests.drivers.testbed.single_node import Machine
+from tests.drivers.testbed.systemd_node import unavailable
 from tests.lab.services.test_debian_services import ANSWERS, DATABASE, PREPARATION, UNITS
 
 LACKING = [

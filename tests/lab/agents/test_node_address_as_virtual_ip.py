@@ -8,7 +8,8 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.mark.long(
-    seconds=25, watches=("ocf/IPaddr2.py", "ocf/lib/machine_addresses.py", "manage/configuration/node_addresses.py")
+    seconds=25,
+    watches=("ocf/IPaddr2.py", "ocf/lib/machine_addresses.py", "manage/configuration/editing/node_addresses.py"),
 )
 def test_commit_rejects_a_node_address_and_a_forced_one_starts_nowhere(make_cluster):
     cluster = make_cluster(start=False)

@@ -31,7 +31,7 @@ location preferred stack inf: node2
 
 
 @pytest.mark.long(
-    seconds=25, watches=("manage/actions/resource_test.py", "crmsh/levels/configuration/agent_commands.py")
+    seconds=25, watches=("manage/resources/operations/resource_test.py", "crmsh/levels/configuration/agent_commands.py")
 )
 def test_nothing_else_starts_a_resource_during_its_test(tmp_path) -> None:
     with Lab.create(["node1", "node2"]) as lab:

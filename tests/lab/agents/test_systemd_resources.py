@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.waiting import wait_for
-from lab.testbed.single_node import Machine
-from lab.testbed.systemd_node import unavailable
+from tests.drivers.testbed.single_node import Machine
+from tests.drivers.testbed.systemd_node import unavailable
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")]
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.testbed.systemd_node import SystemdNode, unavailable
+from tests.drivers.testbed.systemd_node import SystemdNode, unavailable
 from tests.lab.agents.unit_cases import SERVER, Case, generate
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.debian_13 import Debian13Node

@@ -5,11 +5,11 @@ import re
 
 import pytest
 
-from lab.testbed.disk_faults import CONDITIONS, LOG, RUN, STATE, NodeDisk
-from lab.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.disk_faults import CONDITIONS, LOG, RUN, STATE, NodeDisk
+from tests.drivers.testbed.remote_nodes import add_machine
 from tests.lab.conftest import KEYS, ha_cf
 
-WATCHES = ("ipc/files/", "ipc/log/", "lrmd/saved_state_files.py", "host/health/cluster_directories.py")
+WATCHES = ("ipc/files/", "ipc/log/", "lrmd/saved_state_files.py", "manage/health/node_checks/cluster_directories.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=25, watches=WATCHES)]
 
 DIRECTORIES = {"cib": STATE, "log": LOG, "run": RUN}

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import RESOURCES
 
 pytestmark = pytest.mark.lab

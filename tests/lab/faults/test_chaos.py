@@ -15,11 +15,11 @@ import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S
-from lab.testbed.chaos import Chaos
-from lab.testbed.fault_loop import Round, run_rounds, save_logs
-from lab.testbed.fault_scheduling import GONE
-from lab.testbed.machine_faults import COPY_FAULTS, MACHINE_FAULTS
-from lab.testbed.recovery_checks import RecoveryChecker
+from tests.drivers.testbed.chaos import Chaos
+from tests.drivers.testbed.fault_loop import Round, run_rounds, save_logs
+from tests.drivers.testbed.fault_scheduling import GONE
+from tests.drivers.testbed.machine_faults import COPY_FAULTS, MACHINE_FAULTS
+from tests.drivers.testbed.recovery_checks import RecoveryChecker
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 

@@ -7,7 +7,7 @@ import pytest
 
 from lab.namespaces.lab import Lab, available
 from lab.probe import boottime_ms
-from lab.testbed.journal import double_starts, read, starts
+from tests.drivers.testbed.journal import double_starts, read, starts
 from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, TestCluster, cib, ha_cf
 
 pytestmark = pytest.mark.lab

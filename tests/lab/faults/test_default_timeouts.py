@@ -6,7 +6,7 @@ import pytest
 
 from heartbeat.config.initial_timeouts import TOLERATED_FAULT_MS
 from lab.namespaces.lab import Lab, available
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.plain_site import PlainSite, join_line
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(available()), reason="needs root and namespaces")]

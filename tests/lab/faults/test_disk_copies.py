@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from heartbeat.daemon.state_file import read_state, write_state
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.network import hardware_address
-from lab.testbed.disk_copies import boot_clone, restore, snapshot
-from lab.testbed.recovery_checks import LOG
+from tests.drivers.testbed.disk_copies import boot_clone, restore, snapshot
+from tests.drivers.testbed.recovery_checks import LOG
 from tests.lab.conftest import KEYS, TestCluster, cib
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=25, watches=("heartbeat/identity", "heartbeat/crypto"))]

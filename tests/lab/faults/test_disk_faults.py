@@ -3,7 +3,7 @@
 import pytest
 
 from lab.namespaces.node import LabError
-from lab.testbed.disk_faults import CONDITIONS, LOG, NodeDisk
+from tests.drivers.testbed.disk_faults import CONDITIONS, LOG, NodeDisk
 
 pytestmark = pytest.mark.lab
 

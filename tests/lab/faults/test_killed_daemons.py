@@ -4,9 +4,9 @@ import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import Node
-from lab.testbed.journal import read
-from lab.testbed.remote_nodes import add_machine
-from lab.testbed.systemd_node import PATH, SystemdNode, unavailable
+from tests.drivers.testbed.journal import read
+from tests.drivers.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import KEYS, ha_cf
 from tests.run import ROOT
 

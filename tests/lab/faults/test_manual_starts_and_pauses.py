@@ -6,8 +6,8 @@ import pytest
 
 from lab.namespaces.lab import Lab, available
 from lab.probe import boottime_ms
-from lab.testbed.journal import read, starts
-from lab.testbed.recovery_checks import LOG
+from tests.drivers.testbed.journal import read, starts
+from tests.drivers.testbed.recovery_checks import LOG
 from tests.lab.conftest import KEYS, RESOURCES, TestCluster, cib, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -8,7 +8,7 @@ import pytest
 from bench import many
 from bench.pacekeeper_cluster import LOG, Ours
 from lab.namespaces.lab import Lab
-from lab.testbed.cpu_limit import cpu_hierarchy, cpu_limit
+from tests.drivers.testbed.cpu_limit import cpu_hierarchy, cpu_limit
 from tests.lab.conftest import KEYS
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(cpu_hierarchy() is None, reason="no cgroup can limit CPU time")]

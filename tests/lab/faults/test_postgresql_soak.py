@@ -6,14 +6,14 @@ import pytest
 
 from lab.namespaces.diagnostics import collect_diagnostics
 from lab.namespaces.node import WaitTimeout
-from lab.postgresql import debian, soak
-from lab.postgresql.cluster import Database, cluster, missing
-from lab.postgresql.soak import KINDS
+from tests.drivers.postgresql import debian, soak
+from tests.drivers.postgresql.cluster import Database, cluster, missing
+from tests.drivers.postgresql.soak import KINDS
 from tests.seeds import BULK, first_seed
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(bool(missing()), reason=missing())]
 
-WATCHED = ("ocf/postgres", "lab/postgresql/")
+WATCHED = ("ocf/postgres", "tests/drivers/postgresql/")
 
 
 @pytest.mark.timeout(0)

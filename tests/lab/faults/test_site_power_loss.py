@@ -18,10 +18,10 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import CLIENT_ADDRESS, boottime
-from lab.testbed.fault_scheduling import GONE, Agenda
-from lab.testbed.journal import double_starts, read
-from lab.testbed.networkd_node import SECOND_NETWORK, NetworkdNode
-from lab.testbed.recovery_checks import ALARMS
+from tests.drivers.testbed.fault_scheduling import GONE, Agenda
+from tests.drivers.testbed.journal import double_starts, read
+from tests.drivers.testbed.networkd_node import SECOND_NETWORK, NetworkdNode
+from tests.drivers.testbed.recovery_checks import ALARMS
 from tests.lab.debian_site import Site, machines
 from tests.lab.plain_site import join_line
 from tests.seeds import BULK, first_seed

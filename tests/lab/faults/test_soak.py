@@ -5,24 +5,24 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces import corosync
-from lab.soak.cluster import ADDRESS, PLACE, Site, lacking
-from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
-from lab.soak.rounds import Round, SoakFault
-from lab.soak.runner import Soak
-from lab.testbed import containers
+from tests.drivers.soak.cluster import ADDRESS, PLACE, Site, lacking
+from tests.drivers.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
+from tests.drivers.soak.rounds import Round, SoakFault
+from tests.drivers.soak.runner import Soak
+from tests.drivers.testbed import containers
 from tests.seeds import BULK, first_seed
 
 pytestmark = pytest.mark.lab
 
 MINUTES = 10.0 if BULK else 0.4
 FORGET = f"""
-from lab.soak.postgres import PostgresSession
+from tests.drivers.soak.postgres import PostgresSession
 PostgresSession("{ADDRESS}", 10).query("delete from rows where number = 7")
 """
 
 
 @pytest.mark.timeout(600 + MINUTES * 60)
-@pytest.mark.long(seconds=70, watches=("lab/soak/", "crmd/dc/", "crmd/incidents/"))
+@pytest.mark.long(seconds=70, watches=("tests/drivers/soak/", "crmd/dc/", "crmd/incidents/"))
 @pytest.mark.bulk
 def test_a_database_keeps_every_acknowledged_row_under_faults(capsys: pytest.CaptureFixture[str]) -> None:
     if reason := lacking():
@@ -45,7 +45,7 @@ def test_a_database_keeps_every_acknowledged_row_under_faults(capsys: pytest.Cap
 
 
 @pytest.mark.timeout(900 + MINUTES * 60)
-@pytest.mark.long(seconds=120, watches=("lab/soak/", "crmd/dc/", "remoted/"))
+@pytest.mark.long(seconds=120, watches=("tests/drivers/soak/", "crmd/dc/", "remoted/"))
 @pytest.mark.bulk
 def test_the_combined_soak_passes_and_detects_a_guest_that_runs_twice():
     if reason := lacking() or corosync.missing() or containers.missing():
@@ -61,14 +61,14 @@ def test_the_combined_soak_passes_and_detects_a_guest_that_runs_twice():
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.long(seconds=35, watches=("lab/soak/", "crmd/incidents/"))
+@pytest.mark.long(seconds=35, watches=("tests/drivers/soak/", "crmd/incidents/"))
 def test_an_outage_is_compared_before_its_only_witness_is_rolled_back(monkeypatch):
     if reason := lacking():
         pytest.skip(reason)
     power_cut = Round(1, "slow", 11.0, 15.0, (SoakFault("power", True, 0.0, 0.0, ()),))
     rollback = Round(2, "quick", 0.0, 4.0, (SoakFault("restored_snapshot", True, 0.0, 0.0, ()),))
     rounds = iter((power_cut, rollback))
-    monkeypatch.setattr("lab.soak.runner.draw", lambda *_: next(rounds))
+    monkeypatch.setattr("tests.drivers.soak.runner.draw", lambda *_: next(rounds))
     with closing(Site(2)) as site:
         soak = Soak(site, 0, print)
         soak.run(5)

@@ -7,7 +7,7 @@ import pytest
 
 from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
-from lab.testbed import bmcs
+from tests.drivers.testbed import bmcs
 from tests.lab.fencing.ipmi_cluster import Cluster, check_journal
 
 

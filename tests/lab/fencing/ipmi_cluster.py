@@ -5,8 +5,8 @@ import sys
 from lxml import etree
 
 from lab.namespaces.node import LabError
-from lab.testbed import bmcs
-from lab.testbed.journal import double_starts, read
+from tests.drivers.testbed import bmcs
+from tests.drivers.testbed.journal import double_starts, read
 from tests.lab.conftest import KEYS
 
 ACTIVE = "node1"

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from manage.agents.metadata import agent_types, run_fence_agent
+from manage.resources.agents.metadata import agent_types, run_fence_agent
 from stonith.agent_metadata import MetadataError
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.device_registry import DeviceRegistry

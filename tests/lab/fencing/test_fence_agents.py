@@ -12,7 +12,7 @@ import pytest
 
 from ipc.time_units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation
-from manage.agents.agent_process import run_agent_locally
+from manage.resources.agents.agent_process import run_agent_locally
 from stonith.agent_metadata import parse_metadata
 from stonith.device import Device, TopologyLevel
 from stonith.events import (

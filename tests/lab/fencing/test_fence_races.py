@@ -7,7 +7,7 @@ import pytest
 from heartbeat.config.initial_timeouts import PATIENT
 from tests.lab.fencing.ipmi_cluster import ACTIVE, PASSIVE
 
-WATCHED = ("stonith/", "heartbeat/quorum/", "lab/testbed/bmcs.py")
+WATCHED = ("stonith/", "heartbeat/quorum/", "tests/drivers/testbed/bmcs.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=55, watches=WATCHED)]
 
 DEADTIME_S = PATIENT.deadtime_ms // 1000

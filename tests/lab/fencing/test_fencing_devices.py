@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 
 from ipc.text.fence_agent_errors import fence_agent_error
-from manage.agents import agent_process
-from manage.certificates import issue, make_ca
+from manage.access.certificates import issue, make_ca
+from manage.resources.agents import agent_process
 from stonith.device import Device
 from tests.lab.fencing.test_fence_agents import fence
 

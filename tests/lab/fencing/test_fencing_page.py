@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.bmcs import Bmc, simulated_bmcs
+from tests.drivers.testbed.bmcs import Bmc, simulated_bmcs
 from tests.lab import power_devices
 from tests.lab.debian_site import Site, machines
 from tests.lab.health.test_health_diagnosis_on_debian import tells
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
 from tests.manual import Block, block
 
-WATCHED = ("docs/user/fencing.md", "crmsh/levels/fencing/", "manage/actions/fence_")
+WATCHED = ("docs/user/fencing.md", "crmsh/levels/fencing/", "manage/fencing/devices/")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 NODES, RACK = power_devices.NODES, "node3"

@@ -19,9 +19,9 @@ pytestmark = [
     pytest.mark.skipif(not (shutil.which("sbd") and shutil.which("fence_sbd")), reason="needs sbd and fence-agents"),
 ]
 WATCHES = (
-    "host/sbd/setup.py",
-    "host/sbd/changes.py",
-    "host/sbd/preconditions.py",
+    "manage/fencing/sbd/setup/setup.py",
+    "manage/fencing/sbd/setup/changes.py",
+    "manage/fencing/sbd/setup/preconditions.py",
 )
 UNITS = {
     "sbd.service.d/harmless.conf": (
@@ -56,7 +56,9 @@ def substitute(site: Site, path: str, script: str) -> None:
         site.do(f"rm -f {path}; install -D /dev/stdin {path}", name, stdin=f"#!/bin/sh\n{script}\n")
 
 
-@pytest.mark.long(seconds=120, watches=(*WATCHES, "host/sbd/timing.py", "host/joining/sbd_join.py"))
+@pytest.mark.long(
+    seconds=120, watches=(*WATCHES, "manage/fencing/sbd/setup/timing.py", "manage/nodes/joining/sbd_join.py")
+)
 def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> None:
     with machines(units=UNITS) as site:
         site.everywhere(HARMLESS)
@@ -120,7 +122,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert site.ask("systemctl is-active sbd heartbeat").split() == ["inactive", "active"]
 
 
-@pytest.mark.long(seconds=40, watches=(WATCHES[0], "host/sbd/diskless.py"))
+@pytest.mark.long(seconds=40, watches=(WATCHES[0], "manage/fencing/sbd/setup/diskless.py"))
 @pytest.mark.skipif(not Path("/dev/fuse").exists(), reason="needs FUSE")
 def test_watchdog_fencing_is_enabled_only_with_a_working_watchdog() -> None:
     with cluster(1, fencing=False) as site:
@@ -134,7 +136,7 @@ def test_watchdog_fencing_is_enabled_only_with_a_working_watchdog() -> None:
         assert "watchdog-timeout=-1" in site.do("crm configure show")
 
 
-@pytest.mark.long(seconds=70, watches=("host/stack/cluster_filesystem.py",))
+@pytest.mark.long(seconds=70, watches=("manage/stack/procedures/cluster_filesystem.py",))
 def test_filesystems_share_one_lock_manager_and_spare_disks_in_use() -> None:
     """The host's kernel has no DLM, so scripts replace the agents and mkfs."""
     with cluster(1, packages=["corosync"], units=UNITS, fencing=False, engine="corosync") as site:

@@ -6,9 +6,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from lab.testbed.sbd_pair import DISK, NODES, SbdPair, sbd_pair, unavailable
+from tests.drivers.testbed.sbd_pair import DISK, NODES, SbdPair, sbd_pair, unavailable
 
-WATCHES = ("stonith/timeline.py", "manage/actions/sbd_delays.py", "host/health/sbd_delay_checks.py")
+WATCHES = (
+    "stonith/timeline.py",
+    "manage/fencing/sbd/inspection/sbd_delays.py",
+    "manage/fencing/sbd/health/sbd_delay_checks.py",
+)
 pytestmark = pytest.mark.lab
 
 

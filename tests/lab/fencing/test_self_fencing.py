@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from lab.probe import boottime_ms
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, TestCluster, cib, ha_cf
 
 pytestmark = [

@@ -8,7 +8,7 @@ import pytest
 from tests.lab import power_devices
 from tests.lab.fencing.ipmi_cluster import ACTIVE, PASSIVE
 
-WATCHED = ("stonith/", "crmd/dc/fencing_", "crmd/dc/node_", "lab/testbed/bmcs.py")
+WATCHED = ("stonith/", "crmd/dc/fencing_", "crmd/dc/node_", "tests/drivers/testbed/bmcs.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=35, watches=WATCHED)]
 
 PDUS = {"pdu-a": "172.16.20.201", "pdu-b": "172.16.20.202"}

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from lab.probe import boottime_ms
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.conftest import RESOURCES, ClusterMaker, TestCluster, cib
 
 pytestmark = [pytest.mark.lab, pytest.mark.skipif(not shutil.which("fence_scsi"), reason="fence-agents is missing")]

@@ -19,7 +19,9 @@ from tests.lab.plain_site import DEADTIME_S
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=60, watches=("host/health/", "lrmd/agent_error_output.py", "lrmd/failed_service_logs.py")),
+    pytest.mark.long(
+        seconds=60, watches=("manage/health/node_checks/", "lrmd/agent_error_output.py", "lrmd/failed_service_logs.py")
+    ),
 ]
 
 PROXY = "primitive proxy systemd:haproxy op monitor interval=2s\n"

@@ -16,7 +16,9 @@ from tests.lab.plain_site import PlainSite
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=60, watches=("host/health/", "lrmd/agent_error_output.py", "lrmd/failed_service_logs.py")),
+    pytest.mark.long(
+        seconds=60, watches=("manage/health/node_checks/", "lrmd/agent_error_output.py", "lrmd/failed_service_logs.py")
+    ),
 ]
 
 HA_CF = "auto_failback on\nkeepalive 1\ndeadtime 15\ninitdead 60\nbcast eth0\nnode node1 node2\n"

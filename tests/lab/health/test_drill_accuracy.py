@@ -15,8 +15,8 @@ import pytest
 from crmd.client import Client, ClientError
 from lab.namespaces.lab import AGENTS, Lab, available, boottime
 from lab.namespaces.node import LabError
-from lab.testbed.journal import read
-from lab.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.journal import read
+from tests.drivers.testbed.remote_nodes import add_machine
 from tests.lab.conftest import ha_cf
 
 pytestmark = pytest.mark.lab

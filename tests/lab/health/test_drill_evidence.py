@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.remote_nodes import add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.health.test_drill_accuracy import AGENTS, OCF
@@ -14,9 +14,9 @@ from tests.lab.health.test_live_drill import begin, crm
 from tests.lab.remote_nodes.test_bundles import wait_for_roles
 
 WATCHED = (
-    "manage/replication",
+    "manage/resources/replication",
     "manage/drill/live",
-    "manage/actions/node_inspection.py",
+    "manage/nodes/remote_execution/node_inspection.py",
     "crmd/daemon/health_inspection_runner.py",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=150, watches=WATCHED)]
@@ -41,7 +41,7 @@ location primary dbs role=Promoted 1000: guest1
 location inside service 1000: guest1
 location vm-home vm 100: node1
 """
-INSPECT_GUEST = """from manage.actions.node_inspection import inspect_node
+INSPECT_GUEST = """from manage.nodes.remote_execution.node_inspection import inspect_node
 from manage.cib_backend import LiveBackend
 print(inspect_node(LiveBackend().parsed(), "guest1", "replication", b'{"socket": "/none", "config": "/none"}').out)"""
 

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.bmcs import simulated_bmcs
+from tests.drivers.testbed.bmcs import simulated_bmcs
 from tests.lab.debian_site import cluster
 from tests.lab.health.passive_node_faults import FAULTS
-from tests.unit.host.failover.certificates import certificate_and_key
+from tests.unit.manage.failover_readiness.certificates import certificate_and_key
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=150, watches=("host/health/failover/", "ipc/system/read_only_process.py")),
+    pytest.mark.long(seconds=150, watches=("manage/health/failover_readiness/", "ipc/system/read_only_process.py")),
 ]
 
 PACKAGES = ["apache2", "nginx", "haproxy", "postgresql-15", "resource-agents", "fence-agents", "ipmitool", "openipmi"]

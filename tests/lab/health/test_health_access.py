@@ -15,7 +15,7 @@ ACLS = """<acls><acl_role id="most"><acl_permission id="all" kind="read" xpath="
 <acl_target id="operator1"><role id="most"/></acl_target></acls>"""
 
 
-@pytest.mark.long(seconds=25, watches=("host/health/runner.py", "crmd/health_report.py", "crmd/serving/api.py"))
+@pytest.mark.long(seconds=25, watches=("manage/health/runner.py", "crmd/health_report.py", "crmd/serving/api.py"))
 def test_acls_apply_to_the_background_result() -> None:
     if reason := available():
         pytest.skip(f"the lab cannot run here: {reason}")

@@ -17,7 +17,7 @@ import pytest
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.network import Bridge
 from lab.namespaces.node import LabError, Node
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import KEYS, TestCluster, cib, ha_cf
 from tests.seeds import FULL
 
@@ -195,7 +195,8 @@ def night() -> Iterator[Night]:
 
 
 @pytest.mark.long(
-    seconds=80, watches=("manage/status/health.py", "manage/status/health_finding", "tests/lab/night.txt")
+    seconds=80,
+    watches=("manage/health/findings/health.py", "manage/health/findings/health_finding", "tests/lab/night.txt"),
 )
 def test_health_and_its_suggested_commands_identify_each_fault(night: Night) -> None:
     lab, look, fault = night.lab, night.look, night.fault

@@ -12,7 +12,12 @@ pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
     pytest.mark.long(
-        seconds=240, watches=("host/health/local_inspection.py", "manage/status/health_finding", "lrmd/systemd/")
+        seconds=240,
+        watches=(
+            "manage/health/node_checks/local_inspection.py",
+            "manage/health/findings/health_finding",
+            "lrmd/systemd/",
+        ),
     ),
 ]
 

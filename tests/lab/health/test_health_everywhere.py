@@ -54,7 +54,12 @@ class Administrator:
 
 
 @pytest.mark.long(
-    seconds=150, watches=("host/health/", "crmd/daemon/health_monitor.py", "manage/status/node_health_checks")
+    seconds=150,
+    watches=(
+        "manage/health/node_checks/",
+        "crmd/daemon/health_monitor.py",
+        "manage/health/findings/node_health_checks",
+    ),
 )
 def test_all_interfaces_agree_and_the_advice_resolves_each_finding() -> None:
     if reason := available():

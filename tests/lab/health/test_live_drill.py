@@ -11,8 +11,8 @@ import sys
 
 import pytest
 
-from lab.testbed.remote_nodes import add_machine
 from tests import manual
+from tests.drivers.testbed.remote_nodes import add_machine
 from tests.lab import debian_site
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.remote_nodes import test_bundles

@@ -10,7 +10,7 @@ from tests.lab.debian_site import cluster
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.long(seconds=200, watches=("host/health/service_files/", "manage/wizards/service_checks.py")),
+    pytest.mark.long(seconds=200, watches=("manage/resources/service_files/", "manage/wizards/service_checks.py")),
 ]
 
 EVERY_NODE = r"""

@@ -6,10 +6,10 @@ import re
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.testbed.systemd_node import PATH, SystemdNode, unavailable
+from tests.drivers.testbed.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.containers import download
 
-pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=50, watches=("host/health/network_managers.py",))]
+pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=50, watches=("manage/health/node_checks/network_managers.py",))]
 
 PACKAGES = ("network-manager", "libnm0", "libndp0", "libmm-glib0", "libteamdctl0", "libbluetooth3")
 NETWORKD = r"""

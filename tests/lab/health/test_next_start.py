@@ -7,7 +7,9 @@ import pytest
 pytestmark = [pytest.mark.lab, pytest.mark.both_engines]
 
 
-@pytest.mark.long(seconds=20, watches=("host/health/local_inspection.py", "heartbeat/preflight_checks.py"))
+@pytest.mark.long(
+    seconds=20, watches=("manage/health/node_checks/local_inspection.py", "heartbeat/preflight_checks.py")
+)
 def test_health_names_the_errors_that_prevent_the_next_start(make_cluster):
     lab = make_cluster(2).lab
 

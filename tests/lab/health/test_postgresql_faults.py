@@ -8,14 +8,18 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.postgresql.cluster import Database, missing
-from lab.postgresql.machines import Firewall
-from lab.soak.cluster import binaries
+from tests.drivers.postgresql.cluster import Database, missing
+from tests.drivers.postgresql.machines import Firewall
+from tests.drivers.soak.cluster import binaries
 from tests.lab.pgsql_agent import DATA, set_up_pgsql
 from tests.lab.plain_site import plain_pair
 from tests.lab.services.test_replicated_databases import OTHER, promoted
 
-WATCHED = ("manage/replication", "host/health/database_replication.py", "host/health/postgresql_advice.py")
+WATCHED = (
+    "manage/resources/replication",
+    "manage/health/node_checks/database_replication.py",
+    "manage/health/node_checks/postgresql_advice.py",
+)
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),

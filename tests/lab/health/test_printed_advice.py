@@ -5,9 +5,9 @@ from contextlib import closing, contextmanager
 
 import pytest
 
-from host.joining.initial_config import authkeys
 from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
+from manage.nodes.joining.initial_config import authkeys
 from tests.lab.conftest import TestCluster, cib
 from tests.lab.health.test_health_everywhere import HA_CF, WAIT_S, Administrator
 
@@ -28,7 +28,7 @@ def two_nodes(engine):
         yield Administrator(lab)
 
 
-@pytest.mark.long(seconds=30, watches=("host/health/", "manage/status/node_health_checks.py"))
+@pytest.mark.long(seconds=30, watches=("manage/health/node_checks/", "manage/health/findings/node_health_checks.py"))
 def test_advice_for_standby_after_a_failure_and_for_the_mtu():
     with two_nodes("heartbeat") as admin:
         admin.run("crm -w configure primitive job Dummy state=/run/job op monitor interval=2s on-fail=standby")
@@ -44,7 +44,7 @@ def test_advice_for_standby_after_a_failure_and_for_the_mtu():
         admin.lab.wait_for("the finding disappears", lambda: "machines.link-mtu" not in admin.findings(), WAIT_S)
 
 
-@pytest.mark.long(seconds=60, watches=("host/health/", "host/corosync/"))
+@pytest.mark.long(seconds=60, watches=("manage/health/node_checks/", "manage/stack/corosync/"))
 def test_advice_for_corosync():
     with two_nodes("corosync") as admin:
         admin.run("crm corosync set totem.max_messages 16")

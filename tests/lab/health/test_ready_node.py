@@ -10,7 +10,7 @@ pytestmark = [
     pytest.mark.long(
         seconds=150,
         watches=(
-            "host/health/not_ready_attribute.py",
+            "manage/health/failover_readiness/not_ready_attribute.py",
             "pengine/placement/readiness.py",
             "crmd/daemon/health_monitor.py",
         ),

@@ -9,12 +9,12 @@ import pytest
 
 from tests.lab.debian_site import cluster
 from tests.lab.health.reported_faults import ADDRESSES, APPLICATION, CLIENTS, FAULTS, PACKAGES, PREPARE
-from tests.unit.host.failover.certificates import certificate_and_key
+from tests.unit.manage.failover_readiness.certificates import certificate_and_key
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),
-    pytest.mark.long(seconds=600, watches=("host/health/service_files/",)),
+    pytest.mark.long(seconds=600, watches=("manage/resources/service_files/",)),
 ]
 
 MONITOR = "op monitor interval=1h timeout=60s"

@@ -14,7 +14,9 @@ from tests.lab.plain_site import join_line
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
-    pytest.mark.long(seconds=120, watches=("host/health/service_files/", "host/health/failover/planned.py")),
+    pytest.mark.long(
+        seconds=120, watches=("manage/resources/service_files/", "manage/health/failover_readiness/planned.py")
+    ),
 ]
 
 SHOP = r"""

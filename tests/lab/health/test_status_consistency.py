@@ -138,7 +138,7 @@ def doors() -> Iterator[Doors]:
         yield Doors(lab)
 
 
-@pytest.mark.long(seconds=60, watches=("pengine/explain/service", "crmd/incidents/", "manage/status/service"))
+@pytest.mark.long(seconds=60, watches=("pengine/explain/service", "crmd/incidents/", "manage/state/status/service"))
 def test_all_interfaces_agree_with_the_actual_service_state(doors: Doors) -> None:
     lab, fault, agree = doors.lab, doors.fault, doors.agree
     (lab.directory / "told").touch()
@@ -206,7 +206,9 @@ def transitions(lab: Lab) -> str:
     return "".join(node.run(["crm", "history", "transitions"]).stdout for node in lab.nodes.values())
 
 
-@pytest.mark.long(seconds=20, watches=("host/health/local_inspection.py", "heartbeat/views/membership_change.py"))
+@pytest.mark.long(
+    seconds=20, watches=("manage/health/node_checks/local_inspection.py", "heartbeat/views/membership_change.py")
+)
 def test_health_reports_faults_that_monitors_cannot_detect(doors: Doors) -> None:
     lab = doors.lab
 
@@ -289,7 +291,7 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
     assert lab["node1"].run(["crm", "cluster", "run", "true", "node2"], check=False).returncode == 1
 
 
-@pytest.mark.long(seconds=25, watches=("console/view_models/metrics.py", "host/health/link_status.py"))
+@pytest.mark.long(seconds=25, watches=("console/view_models/metrics.py", "manage/health/node_checks/link_status.py"))
 @pytest.mark.skipif(not shutil.which("ha_cluster_exporter"), reason="Debian: prometheus-hacluster-exporter")
 def test_metrics_include_every_sample_of_ha_cluster_exporter(doors: Doors) -> None:
     lab, node = doors.lab, doors.node

@@ -33,7 +33,7 @@ for name in {" ".join(MOCKED)}; do cp agent $name; done
 """
 
 
-@pytest.mark.long(seconds=60, watches=("host/health/failover/",))
+@pytest.mark.long(seconds=60, watches=("manage/health/failover_readiness/",))
 def test_storage_setups_are_ready_to_fail_over():
     wizards = page("nfsserver"), page("drbd", "filesystem:directory", "filesystem:fstype")
     gfs2 = block("cluster-filesystems.md", "Enter the following in `crm configure`").text

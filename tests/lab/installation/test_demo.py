@@ -15,7 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from host.access.remote_users import USERS
 from lab.demo.cluster import DemoCluster
 from lab.demo.command import NODES
 from lab.demo.lifecycle import EXAMPLE
@@ -26,6 +25,7 @@ from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, WaitTimeout
 from lab.namespaces.waiting import wait_for
 from lab.status_recorder import StatusRecorder
+from manage.access.remote_users import USERS
 from ocf import processes
 
 ROOT = Path(__file__).parents[3]
@@ -192,7 +192,7 @@ def test_loopback_console_shows_the_history_of_all_nodes(tmp_path: Path) -> None
         stage.close()
 
 
-@pytest.mark.long(seconds=30, watches=("lab/demo/", "lab/loopback.py", "host/access/remote_users.py"))
+@pytest.mark.long(seconds=30, watches=("lab/demo/", "lab/loopback.py", "manage/access/remote_users.py"))
 @pytest.mark.skipif(available() != "", reason="needs root")
 @pytest.mark.parametrize("kind", [LoopbackDemo, pytest.param(NamespaceDemo, marks=pytest.mark.lab)])
 def test_the_manuals_commands_add_a_user_without_ssh(kind: type[DemoCluster]) -> None:

@@ -7,9 +7,9 @@ from functools import partial
 
 import pytest
 
-from host.joining.token import FINGERPRINT_BYTES, JoinToken
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE, Node
+from manage.nodes.joining.token import FINGERPRINT_BYTES, JoinToken
 
 pytestmark = pytest.mark.lab
 
@@ -46,7 +46,7 @@ def is_online(node: Node, names: str) -> bool:
     return f"Online: [ {names} ]" in node.run(["crm_mon", "-1"], check=False).stdout
 
 
-@pytest.mark.long(seconds=65, watches=("host/joining/", "packages/"))
+@pytest.mark.long(seconds=65, watches=("manage/nodes/joining/", "packages/"))
 def test_init_join_replace_readdress_and_remove_nodes() -> None:
     with Lab.create(["node1", "node2", "node3"]) as lab:
         lab.boot()

@@ -10,7 +10,7 @@ from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-WATCHED = ("docs/user/geo-clusters.md", "host/setup/geo.py", "manage/actions/booth_files.py")
+WATCHED = ("docs/user/geo-clusters.md", "manage/geo_tickets/site_setup.py", "manage/geo_tickets/booth_files.py")
 SERVICE = """\
 property stonith-enabled=false
 primitive db ocf:lab:Logged params lab=/lab

@@ -2,15 +2,15 @@
 
 import pytest
 
-from lab.testbed.journal import read, starts
-from lab.testbed.systemd_node import SystemdNode
+from tests.drivers.testbed.journal import read, starts
+from tests.drivers.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
 from tests.lab.plain_site import join_line
 
 pytestmark = pytest.mark.lab
 
-LONG = pytest.mark.long(seconds=200, watches=("packages/", "host/install/", "tests/lab/debian_13.py"))
+LONG = pytest.mark.long(seconds=200, watches=("packages/", "manage/installation/system/", "tests/lab/debian_13.py"))
 
 
 @pytest.mark.parametrize("kind", [SystemdNode, pytest.param(Debian13Node, marks=LONG)], ids=["host", "debian-13"])

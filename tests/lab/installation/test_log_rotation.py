@@ -5,17 +5,24 @@ from pathlib import Path
 
 import pytest
 
-from host.install.system_files import settings
 from ipc.system.linux_distribution import DEBIAN
 from lab.namespaces.lab import Lab, available
-from lab.testbed.remote_nodes import add_machine
+from manage.installation.system.system_files import settings
+from tests.drivers.testbed.remote_nodes import add_machine
 
 pytestmark = pytest.mark.lab
 
 OPEN_FILES = ["sh", "-c", "readlink /proc/[0-9]*/fd/* || true"]
 
 
-@pytest.mark.long(seconds=40, watches=("host/log_rotation.py", "host/install/system_files.py", "ipc/log/rotation.py"))
+@pytest.mark.long(
+    seconds=40,
+    watches=(
+        "manage/installation/log_rotation.py",
+        "manage/installation/system/system_files.py",
+        "ipc/log/rotation.py",
+    ),
+)
 def test_rotation_reopens_all_logs_and_applies_no_edit(released_commands):
     if reason := available() or ("" if shutil.which("logrotate") else "logrotate is missing"):
         pytest.skip(f"the lab cannot run here: {reason}")

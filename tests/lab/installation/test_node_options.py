@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from lab.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.remote_nodes import add_machine
 from tests.lab.operation.test_private_attributes import pair
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]

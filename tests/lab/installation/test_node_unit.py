@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.debian_site import Site, machines
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
 WATCHED = (
-    "host/install/",
+    "manage/installation/system/",
     "packages/",
     "heartbeat/heartbeat.service",
     "heartbeat/systemd_unit.py",

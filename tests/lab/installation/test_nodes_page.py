@@ -10,9 +10,9 @@ from tests.manual import block
 WATCHED = (
     "docs/user/nodes.md",
     "docs/user/maintenance.md",
-    "host/joining/",
+    "manage/nodes/joining/",
     "crmsh/levels/setup/",
-    "host/setup/",
+    "manage/nodes/setup/",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 

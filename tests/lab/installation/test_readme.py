@@ -15,7 +15,14 @@ from tests.manual import Block, block, inline
 from tests.run import ROOT
 from tests.seeds import FULL
 
-WATCHED = ("README.md", "docs/user/installation.md", "packages/", "host/install/", "setup.py", "pyproject.toml")
+WATCHED = (
+    "README.md",
+    "docs/user/installation.md",
+    "packages/",
+    "manage/installation/system/",
+    "setup.py",
+    "pyproject.toml",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 SOURCES = " ".join(debian_package.SOURCES)

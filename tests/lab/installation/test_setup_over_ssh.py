@@ -13,12 +13,12 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 WATCHED = (
     "crmsh/levels/setup/cluster_init.py",
-    "host/setup/",
-    "host/stack/qdevice_setup.py",
+    "manage/nodes/setup/",
+    "manage/stack/procedures/qdevice_setup.py",
     "crmsh/levels/setup/node_removal.py",
-    "host/stack/single_node_restart.py",
-    "host/corosync/",
-    "manage/actions/ssh_logins.py",
+    "manage/stack/procedures/single_node_restart.py",
+    "manage/stack/corosync/",
+    "manage/nodes/remote_execution/ssh_logins.py",
 )
 ADMIN_IP = "172.16.20.200"
 

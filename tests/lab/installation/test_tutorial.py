@@ -14,8 +14,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from lab.testbed.bmcs import missing, simulated_bmcs
-from lab.testbed.systemd_node import SystemdNode
+from tests.drivers.testbed.bmcs import missing, simulated_bmcs
+from tests.drivers.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import Site, machines
 from tests.lab.plain_site import join_line
@@ -46,7 +46,7 @@ APT::Install-Recommends "0";
 APT::Get::Assume-Yes "1";
 DPkg::Options { "--force-unsafe-io"; };
 """
-WATCHES = ("docs/user/tutorial.md", "packages/", "host/joining/")
+WATCHES = ("docs/user/tutorial.md", "packages/", "manage/nodes/joining/")
 KINDS = [
     pytest.param(SystemdNode, id="host", marks=pytest.mark.long(seconds=120, watches=WATCHES)),
     pytest.param(Debian13Node, id="debian-13", marks=pytest.mark.long(seconds=260, watches=WATCHES)),

@@ -5,16 +5,16 @@ import json
 import pytest
 import yaml
 
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.debian_site import Site, machines
 from tests.manual import Block, block
 
 WATCHED = (
     "docs/user/unattended-setup.md",
-    "host/joining/",
+    "manage/nodes/joining/",
     "crmsh/levels/setup/cluster_init",
     "crmsh/levels/setup/cluster_join.py",
-    "host/setup/",
+    "manage/nodes/setup/",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.parametrize("engine", ["heartbeat", "corosync"])]
 SERVICE = """\

@@ -10,7 +10,11 @@ from tests.manual import block
 
 NEEDED = ("sbin/corosync", "sbin/pacemakerd", "sbin/nginx", "bin/redis-server")
 MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
-WATCHES = ("host/adoption/", "crmsh/levels/stack/cluster_adopt.py", "docs/user/from-pacemaker.md")
+WATCHES = (
+    "manage/importers/pacemaker_and_heartbeat/",
+    "crmsh/levels/stack/cluster_adopt.py",
+    "docs/user/from-pacemaker.md",
+)
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
@@ -221,7 +225,7 @@ def test_booth_keeps_running_during_migration() -> None:
         assert "Failed" not in site.do("crm_mon -1")
 
 
-@pytest.mark.long(seconds=70, watches=("host/adoption/co",))
+@pytest.mark.long(seconds=70, watches=("manage/importers/pacemaker_and_heartbeat/co",))
 def test_ipv6_links_are_migrated() -> None:
     with machines() as site:
         for number, name in enumerate(site.names, start=1):
@@ -236,7 +240,7 @@ def test_ipv6_links_are_migrated() -> None:
         assert site.do("cat /run/nginx.pid", serving) == before
 
 
-@pytest.mark.long(seconds=70, watches=("host/adoption/co",))
+@pytest.mark.long(seconds=70, watches=("manage/importers/pacemaker_and_heartbeat/co",))
 @pytest.mark.parametrize("has", ["only addresses", "no nodelist"])
 def test_migration_works_with_incomplete_nodelist(has: str) -> None:
     with machines() as site:

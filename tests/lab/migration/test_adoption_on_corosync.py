@@ -7,14 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.adopted_site import ADDRESS, agree_to, page_is_never_away
 from tests.lab.debian_site import Site, machines
 from tests.lab.migration.test_adoption import COROSYNC_CONF, primitive, start_pacemaker
 from tests.manual import block
 
 MISSING = [name for name in ("corosync", "pacemakerd", "nginx") if not Path("/usr/sbin", name).exists()]
-WATCHES = ("host/adoption/", "crmsh/levels/stack/cluster_adopt.py", "crmd/recorded/other_cluster_manager.py")
+WATCHES = (
+    "manage/importers/pacemaker_and_heartbeat/",
+    "crmsh/levels/stack/cluster_adopt.py",
+    "crmd/recorded/other_cluster_manager.py",
+)
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),

@@ -4,13 +4,17 @@ from pathlib import Path
 
 import pytest
 
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.debian_site import Site, cluster
 from tests.lab.migration.test_adoption_on_corosync import done_since, tempt
 from tests.lab.operation.test_backup import FILE, back_up, fresh
 from tests.manual import block
 
-WATCHES = ("host/adoption/cluster_stack_switch.py", "host/stack/engine_change.py", "host/restarting/node_restart.py")
+WATCHES = (
+    "manage/stack/procedures/cluster_stack_switch.py",
+    "manage/stack/procedures/engine_change.py",
+    "manage/nodes/restarting/node_restart.py",
+)
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
@@ -100,7 +104,9 @@ def test_interrupted_switch_can_be_rolled_back_or_finished() -> None:
         assert done_since(site, before) == []
 
 
-@pytest.mark.long(seconds=300, watches=("host/install/", "heartbeat/heartbeat.service", "host/backups/"))
+@pytest.mark.long(
+    seconds=300, watches=("manage/installation/system/", "heartbeat/heartbeat.service", "manage/backups/")
+)
 def test_node_follows_corosync_unit_and_is_restored_from_backup() -> None:
     def resets() -> list[str]:
         return [node for node, _, what in done_since(site, before) if what == "power-off"]

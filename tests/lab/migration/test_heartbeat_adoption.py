@@ -13,7 +13,11 @@ from tests.manual import block
 
 NEEDED = ("libexec/heartbeat/heartbeat", "sbin/nginx", "bin/pg_lsclusters")
 MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
-WATCHES = ("host/adoption/", "crmsh/levels/stack/cluster_adopt.py", "docs/user/from-heartbeat.md")
+WATCHES = (
+    "manage/importers/pacemaker_and_heartbeat/",
+    "crmsh/levels/stack/cluster_adopt.py",
+    "docs/user/from-heartbeat.md",
+)
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),

@@ -19,7 +19,7 @@ pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
     pytest.mark.long(
-        seconds=90, watches=("crmd/classic_import/", "examples/heartbeat/", "host/joining/node_removal.py")
+        seconds=90, watches=("crmd/classic_import/", "examples/heartbeat/", "manage/nodes/joining/node_removal.py")
     ),
 ]
 HTTPD = {"httpd.service": "[Service]\nExecStart=/usr/sbin/apachectl -D FOREGROUND\n"}

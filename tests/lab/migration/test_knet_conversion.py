@@ -9,7 +9,7 @@ from tests.manual import block
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.long(seconds=90, watches=("host/corosync/knet_", "crmsh/levels/stack/knet_health.py"))
+@pytest.mark.long(seconds=90, watches=("manage/stack/corosync/knet_", "crmsh/levels/stack/knet_health.py"))
 def test_both_nodes_return_on_knet():
     with machines(2, packages=("openssh-server",)) as site:
         site.install()

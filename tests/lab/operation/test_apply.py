@@ -9,16 +9,16 @@ import pytest
 
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import HANGS_S
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.conftest import ClusterMaker
 from tests.manual import Block, block
 
 WATCHES = (
     "crmsh/levels/configuration/configure_apply.py",
-    "manage/apply/",
-    "manage/effects/",
-    "manage/change/operation.py",
-    "manage/configuration/apply_plan.py",
+    "manage/configuration/apply/",
+    "manage/state/command_outcomes/",
+    "manage/configuration/change/operation.py",
+    "manage/configuration/apply/apply_plan.py",
     "docs/user/apply.md",
 )
 

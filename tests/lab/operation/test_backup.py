@@ -9,7 +9,12 @@ from tests.lab.debian_site import Site, cluster
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("docs/user/backup.md", "host/backups/", "crmsh/levels/operation/cluster_backup.py", "host/joining/")
+WATCHED = (
+    "docs/user/backup.md",
+    "manage/backups/",
+    "crmsh/levels/operation/cluster_backup.py",
+    "manage/nodes/joining/",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 FILE = "/root/cluster.tar.gz"
@@ -159,7 +164,7 @@ def test_a_machine_with_the_same_address_is_detected() -> None:
         old, new = lab["old"], lab["new"]
         new.run(["ip", "address", "add", f"{old.address}/32", "dev", "eth0"])
         code = (
-            "from host.backups.running_node_detection import duplicated_addresses\n"
+            "from manage.backups.running_node_detection import duplicated_addresses\n"
             f"print(*dict(duplicated_addresses({['a-name', '::1', new.address, old.address]})))"
         )
         assert new.run([sys.executable, "-c", code]).stdout.split() == [old.address]

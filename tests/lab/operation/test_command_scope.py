@@ -17,7 +17,11 @@ pytestmark = [
     pytest.mark.lab,
     pytest.mark.long(
         seconds=30,
-        watches=("manage/actions/resource_restart.py", "crmsh/levels/framework/dry_run.py", "crmsh/invocation/"),
+        watches=(
+            "manage/resources/operations/resource_restart.py",
+            "crmsh/levels/framework/dry_run.py",
+            "crmsh/invocation/",
+        ),
     ),
 ]
 

@@ -7,7 +7,12 @@ from tests.lab.faults.test_daemons import CIB_XML, said
 from tests.terminal import Terminal
 
 pytestmark = pytest.mark.lab
-WATCHES = ("cib/store.py", "cib/disk/", "crmd/daemon/live_edit_monitor.py", "manage/configuration/live_edits.py")
+WATCHES = (
+    "cib/store.py",
+    "cib/disk/",
+    "crmd/daemon/live_edit_monitor.py",
+    "manage/configuration/versions/live_edits.py",
+)
 
 
 @pytest.mark.long(seconds=45, watches=WATCHES)

@@ -3,7 +3,7 @@
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.testbed.recovery_checks import LOG
+from tests.drivers.testbed.recovery_checks import LOG
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -3,7 +3,7 @@
 import pytest
 
 from lab.probe import boottime_ms
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import RESOURCES, ClusterMaker, TestCluster
 
 SHOWN = ["crm_mon", "-1", "--include=advice"]

@@ -12,14 +12,14 @@ import pytest
 
 from crmsh.levels.framework.help import command_example, levels_below
 from crmsh.levels.root import LEVEL
-from host.commands import COMMANDS, DAEMONS, HOST_COMMANDS
+from manage.installation.commands import COMMANDS, DAEMONS, HOST_COMMANDS
 from tests.lab import every_command
 from tests.lab.every_command import Batch, Outcome
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(900),
-    pytest.mark.long(seconds=45, watches=("host/commands.py", "crmsh/invocation/", "crmsh/warm/")),
+    pytest.mark.long(seconds=45, watches=("manage/installation/commands.py", "crmsh/invocation/", "crmsh/warm/")),
 ]
 
 QUERIES = [

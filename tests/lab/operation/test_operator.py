@@ -9,7 +9,7 @@ import pytest
 
 from lab.namespaces.node import Node
 from lab.probe import boottime_ms
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import RESOURCES, ClusterMaker
 
 pytestmark = pytest.mark.lab

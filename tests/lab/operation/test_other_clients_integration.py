@@ -8,7 +8,7 @@ import pytest
 
 from tests.lab.debian_site import Site, cluster
 
-WATCHED = ("crmsh/tools/corosync_", "crmd/pacemaker_cib_mirror.py", "manage/report/", "crmsh/shell/report_")
+WATCHED = ("crmsh/tools/corosync_", "crmd/pacemaker_cib_mirror.py", "manage/support_report/", "crmsh/shell/report_")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 THEIRS = "crm.distrib -D plain"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import ClusterMaker, logged
 
 pytestmark = pytest.mark.lab

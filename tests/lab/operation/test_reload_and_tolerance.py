@@ -6,8 +6,8 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.testbed.single_node import Machine
-from lab.testbed.systemd_node import unavailable
+from tests.drivers.testbed.single_node import Machine
+from tests.drivers.testbed.systemd_node import unavailable
 from tests.lab import containers
 from tests.lab.remote_nodes.test_remote_nodes import RemoteCluster
 
@@ -17,7 +17,7 @@ WATCHES = (
     "lrmd/service_reload.py",
     "lrmd/failure_tolerance.py",
     "crmd/dc/service_reloads.py",
-    "manage/actions/resource_reload.py",
+    "manage/resources/operations/resource_reload.py",
 )
 PATH = "usr/lib/ocf/resource.d/lab/Reloading"
 AGENT = """#!/bin/sh

@@ -5,7 +5,7 @@ import pytest
 from tests.lab.conftest import ClusterMaker
 from tests.lab.operation.test_apply import Deployment
 
-WATCHES = ("manage/change/", "crmsh/tools/cibadmin.py", "crmsh/tools/crm_shadow.py")
+WATCHES = ("manage/configuration/change/", "crmsh/tools/cibadmin.py", "crmsh/tools/crm_shadow.py")
 SHADOW = "CIB_shadow=next"
 REMOVALS = {
     "delete": "crm configure delete --force storage server",

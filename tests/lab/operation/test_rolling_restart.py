@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lab.soak.cluster import lacking
+from tests.drivers.soak.cluster import lacking
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, cluster, machines
 from tests.lab.pgsql_agent import set_up_pgsql
@@ -16,7 +16,11 @@ from tests.manual import block
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-WATCHED = ("docs/user/rolling-restart.md", "host/rolling_restart/", "crmsh/levels/operation/cluster_rolling_restart.py")
+WATCHED = (
+    "docs/user/rolling-restart.md",
+    "manage/nodes/rolling_restart/",
+    "crmsh/levels/operation/cluster_rolling_restart.py",
+)
 ROLL = "crm cluster rolling-restart"
 APT = "apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y upgrade"
 

@@ -9,7 +9,12 @@ from lab.namespaces.lab import Lab, available
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 KEYS, LOG = "/etc/ha.d/authkeys", "/var/log/pacekeeper/ha-log"
-WATCHED = ("host/joining/", "host/restarting/", "host/log_rotation.py", "heartbeat/daemon/reload_safety_check.py")
+WATCHED = (
+    "manage/nodes/joining/",
+    "manage/nodes/restarting/",
+    "manage/installation/log_rotation.py",
+    "heartbeat/daemon/reload_safety_check.py",
+)
 
 
 def run(node, line, code=0):

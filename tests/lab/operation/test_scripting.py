@@ -12,7 +12,7 @@ from tests.lab.conftest import ClusterMaker
 WATCHED = (
     "docs/user/scripting.md",
     "docs/json_catalogue.py",
-    "manage/status/conditions.py",
+    "manage/state/status/conditions.py",
     "crmsh/levels/resources/query.py",
 )
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=60, watches=WATCHED)]

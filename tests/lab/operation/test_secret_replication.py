@@ -9,7 +9,7 @@ from tests.lab.plain_site import PlainSite
 from tests.lab.remote_nodes import test_bundles
 
 pytestmark = pytest.mark.lab
-WATCHES = ("crmd/secret_sync/", "crmd/daemon/secret_replication.py", "manage/actions/secrets.py")
+WATCHES = ("crmd/secret_sync/", "crmd/daemon/secret_replication.py", "manage/resources/secrets/secrets.py")
 SECRETS = "/var/lib/pacekeeper/secrets"
 AGENT = """#!/bin/sh
 [ "$1" = meta-data ] && exec /usr/lib/ocf/resource.d/lab/Logged meta-data

@@ -3,7 +3,7 @@
 import pytest
 
 from lab.probe import boottime_ms
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import ClusterMaker, logged
 from tests.lab.operation.test_maintenance import running_on
 

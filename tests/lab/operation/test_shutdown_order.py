@@ -9,13 +9,19 @@ import pytest
 
 from lab.outage import Recording
 from lab.probe import boottime_ms
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, cluster, machines
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-WATCHED = ("host/install/", "packages/", "heartbeat/heartbeat.service", "heartbeat/systemd_unit.py", "lrmd/systemd/")
+WATCHED = (
+    "manage/installation/system/",
+    "packages/",
+    "heartbeat/heartbeat.service",
+    "heartbeat/systemd_unit.py",
+    "lrmd/systemd/",
+)
 ADDRESS = "172.16.20.80"
 IN_ORDER = ["disk", "db", "queue", "web"]
 """Agents of the classes ocf, systemd, lsb and systemd."""
@@ -247,7 +253,7 @@ def test_an_unattended_update_moves_nothing_and_disables_no_node() -> None:
         watch.moves(Site.reboot)
 
 
-@pytest.mark.long(seconds=180, watches=(*WATCHED, "host/adoption/"))
+@pytest.mark.long(seconds=180, watches=(*WATCHED, "manage/importers/pacemaker_and_heartbeat/"))
 @pytest.mark.skipif(
     not (shutil.which("pacemakerd") and shutil.which("corosync")), reason="needs Pacemaker and Corosync"
 )

@@ -11,7 +11,7 @@ crm_attribute --name batch-limit --query --quiet
 """
 
 
-@pytest.mark.long(seconds=8, watches=("cib/store.py", "manage/configuration/archived_versions.py"))
+@pytest.mark.long(seconds=8, watches=("cib/store.py", "manage/configuration/versions/archived_versions.py"))
 def test_undo_directly_after_a_burst_of_commits(make_cluster):
     cluster = make_cluster(2)
     for first, name in zip(range(10, 70, 10), cluster.names * 3, strict=True):
@@ -27,7 +27,9 @@ def location(node, name):
     return crm(node, f"resource locate {name}").split()[-1]
 
 
-@pytest.mark.long(seconds=30, watches=("manage/actions/undo.py", "manage/configuration/recorded_changes.py"))
+@pytest.mark.long(
+    seconds=30, watches=("manage/configuration/versions/undo.py", "manage/configuration/versions/recorded_changes.py")
+)
 def test_undo_of_a_move_restores_the_ban_and_the_location(make_cluster):
     cluster = make_cluster(3)
     first = cluster.lab[cluster.names[0]]
@@ -52,7 +54,9 @@ def test_undo_of_a_move_restores_the_ban_and_the_location(make_cluster):
     assert "recovered" not in history
 
 
-@pytest.mark.long(seconds=30, watches=("manage/configuration/archived_versions.py", "crmd/daemon/node_tasks.py"))
+@pytest.mark.long(
+    seconds=30, watches=("manage/configuration/versions/archived_versions.py", "crmd/daemon/node_tasks.py")
+)
 def test_undo_on_a_node_that_missed_the_commits(make_cluster):
     cluster = make_cluster(3)
     first, last = (cluster.lab[name] for name in cluster.names[::2])

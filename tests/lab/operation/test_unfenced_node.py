@@ -3,7 +3,7 @@
 import pytest
 
 from lab.probe import boottime_ms
-from lab.testbed.journal import double_starts, read, starts
+from tests.drivers.testbed.journal import double_starts, read, starts
 from tests.lab.conftest import ClusterMaker
 
 pytestmark = pytest.mark.lab

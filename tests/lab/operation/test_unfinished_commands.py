@@ -12,7 +12,9 @@ acl_target daemon ops
 
 
 @pytest.mark.both_engines
-@pytest.mark.long(seconds=40, watches=("manage/actions/temporary_stops.py", "manage/actions/resource_move.py"))
+@pytest.mark.long(
+    seconds=40, watches=("manage/procedures/temporary_stops.py", "manage/resources/operations/resource_move.py")
+)
 def test_temporary_state_is_marked_and_removed(make_cluster):
     site = Deployment(make_cluster().lab)
     lab, node = site.lab, site.node

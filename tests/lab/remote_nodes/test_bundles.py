@@ -9,7 +9,7 @@ from lxml import etree
 
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError, Node
-from lab.testbed.remote_nodes import Machine, add_machine
+from tests.drivers.testbed.remote_nodes import Machine, add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE
@@ -228,7 +228,7 @@ location web-here web inf: node1
     assert failures(node) == []
 
 
-@pytest.mark.long(seconds=10, watches=("manage/configuration/bundle_image_check.py",))
+@pytest.mark.long(seconds=10, watches=("manage/configuration/checks/bundle_image_check.py",))
 def test_verify_reports_programs_missing_from_an_image(make_cluster: ClusterMaker) -> None:
     containers.require_podman()
     node = make_cluster(1).lab["node1"]

@@ -35,7 +35,8 @@ def wait_web(site: Site, node: str) -> None:
 
 
 @pytest.mark.long(
-    seconds=120, watches=("docs/user/remote-nodes.md", "host/joining/", "remoted/", "crmd/remote_access/", "packages/")
+    seconds=120,
+    watches=("docs/user/remote-nodes.md", "manage/nodes/joining/", "remoted/", "crmd/remote_access/", "packages/"),
 )
 def test_remote_node_can_join_reboot_rejoin_and_leave() -> None:
     with machines(3, units={"web.service": WEB}) as site:

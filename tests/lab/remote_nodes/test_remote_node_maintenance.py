@@ -13,8 +13,8 @@ pytestmark = pytest.mark.lab
 # ruff: noqa: F811
 FILES = "/etc/ha.d/machines"
 ROTATION = (
-    "host/joining/ca_rotation.py",
-    "manage/actions/remote_node_certificates.py",
+    "manage/nodes/joining/ca_rotation.py",
+    "manage/access/remote_node_certificates.py",
     "crmsh/levels/stack/key_rotation.py",
 )
 KNOCK = """

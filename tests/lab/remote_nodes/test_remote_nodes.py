@@ -7,10 +7,10 @@ from contextlib import ExitStack
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.testbed import bmcs
-from lab.testbed.journal import double_starts, read
-from lab.testbed.remote_nodes import add_machine
-from lab.testbed.systemd_node import PATH, SystemdNode, unavailable
+from tests.drivers.testbed import bmcs
+from tests.drivers.testbed.journal import double_starts, read
+from tests.drivers.testbed.remote_nodes import add_machine
+from tests.drivers.testbed.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import TestCluster, ha_cf
 from tests.lab.operation.test_live_migration import AGENT, Hosts
 from tests.run import ROOT

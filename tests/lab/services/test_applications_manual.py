@@ -19,7 +19,12 @@ pytestmark = [
     pytest.mark.timeout(1800),
     pytest.mark.long(
         seconds=300,
-        watches=("docs/user/applications.md", "manage/wizards/", "lrmd/systemd/", "manage/actions/resource_move.py"),
+        watches=(
+            "docs/user/applications.md",
+            "manage/wizards/",
+            "lrmd/systemd/",
+            "manage/resources/operations/resource_move.py",
+        ),
     ),
 ]
 USER = "useradd --system --uid 900 shop"

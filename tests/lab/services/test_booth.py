@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.testbed.journal import double_starts, read
+from tests.drivers.testbed.journal import double_starts, read
 from tests.lab.conftest import KEYS, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -85,7 +85,7 @@ def test_the_service_follows_the_ticket_from_site_to_site(lab: Lab) -> None:
     assert double_starts(read(lab.journal)) == []
 
 
-@pytest.mark.long(seconds=70, watches=("pengine/working_set/ticket_expiry.py", "manage/actions/booth_leases.py"))
+@pytest.mark.long(seconds=70, watches=("pengine/working_set/ticket_expiry.py", "manage/geo_tickets/booth_leases.py"))
 def test_only_the_automatic_ticket_expires_without_booth(lab: Lab) -> None:
     east = lab["east"]
     for ticket in ("data", "by-hand"):

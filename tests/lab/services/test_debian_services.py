@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.soak.cluster import binaries
-from lab.testbed.systemd_node import SystemdNode, unavailable
+from tests.drivers.soak.cluster import binaries
+from tests.drivers.testbed.systemd_node import SystemdNode, unavailable
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.failover_readiness import assert_ready_to_fail_over
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.soak.cluster import binaries, lacking
+from tests.drivers.soak.cluster import binaries, lacking
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.failover_readiness import assert_ready_to_fail_over
 from tests.manual import block

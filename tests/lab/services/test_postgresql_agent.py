@@ -4,13 +4,13 @@ from contextlib import closing, suppress
 
 import pytest
 
-from lab.postgresql.clients import HBA_RULE, UNAVAILABLE
-from lab.postgresql.cluster import Database, cluster, missing
-from lab.testbed.remote_nodes import add_machine
+from tests.drivers.postgresql.clients import HBA_RULE, UNAVAILABLE
+from tests.drivers.postgresql.cluster import Database, cluster, missing
+from tests.drivers.testbed.remote_nodes import add_machine
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long(seconds=80, watches=("ocf/postgres", "manage/actions/forced_promotion.py")),
+    pytest.mark.long(seconds=80, watches=("ocf/postgres", "manage/resources/replication/forced_promotion.py")),
     pytest.mark.skipif(bool(missing()), reason=missing() or "-"),
     pytest.mark.timeout(1800),
 ]

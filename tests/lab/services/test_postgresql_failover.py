@@ -8,17 +8,17 @@ from contextlib import closing, contextmanager
 import pytest
 
 from lab.namespaces.lab import boottime
-from lab.postgresql import debian
-from lab.postgresql.cluster import IN_SYNC_SCORE, RESOURCE, Database, cluster, missing
-from lab.postgresql.machines import Firewall, restore_snapshot, send_signal, take_snapshot
-from lab.testbed.systemd_node import SystemdNode
+from tests.drivers.postgresql import debian
+from tests.drivers.postgresql.cluster import IN_SYNC_SCORE, RESOURCE, Database, cluster, missing
+from tests.drivers.postgresql.machines import Firewall, restore_snapshot, send_signal, take_snapshot
+from tests.drivers.testbed.systemd_node import SystemdNode
 from tests.lab.debian_13 import Debian13Node
 from tests.lab.debian_site import machines
 from tests.lab.plain_site import join_line
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.skipif(bool(missing()), reason=missing())]
 
-WATCHED = ("ocf/postgres", "manage/wizards/data/postgresql", "lab/postgresql/")
+WATCHED = ("ocf/postgres", "manage/wizards/data/postgresql", "tests/drivers/postgresql/")
 PACKAGES = ["postgresql-common"]
 PREPARATION = "systemctl disable postgresql; systemctl stop postgresql 'postgresql@*'"
 
@@ -93,7 +93,7 @@ def test_setup_switchover_failover_and_rejoin(kind, engine):
             assert replication_states(site.lab) == {"node1": "in-sync", "node2": "primary"}
 
 
-@pytest.mark.long(seconds=240, watches=(*WATCHED, "host/rolling_restart/"))
+@pytest.mark.long(seconds=240, watches=(*WATCHED, "manage/nodes/rolling_restart/"))
 def test_a_new_node_clones_itself_and_a_rolling_restart_needs_no_manual_step():
     with machines(2, packages=PACKAGES) as site:
         create_cluster(site, "heartbeat")

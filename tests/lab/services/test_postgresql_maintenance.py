@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from lab.postgresql.cluster import Database, cluster, missing
+from tests.drivers.postgresql.cluster import Database, cluster, missing
 
 pytestmark = [
     pytest.mark.lab,

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from lab.soak.cluster import binaries, lacking
+from tests.drivers.soak.cluster import binaries, lacking
 from tests.lab.pgsql_agent import DATA, set_up_pgsql
 from tests.lab.plain_site import PlainSite, plain_pair
 from tests.lab.services.test_replicated_databases import OTHER, Rows, promoted

@@ -6,13 +6,17 @@ from contextlib import contextmanager
 
 import pytest
 
-from lab.soak.client import read_acknowledged
-from lab.soak.cluster import lacking
+from tests.drivers.soak.client import read_acknowledged
+from tests.drivers.soak.cluster import lacking
 from tests.lab.debian_site import Site, cluster
 from tests.lab.pgsql_agent import PACKAGES, set_up_pgsql
 from tests.manual import block
 
-WATCHED = ("docs/user/databases.md", "host/health/database_replication.py", "manage/replication")
+WATCHED = (
+    "docs/user/databases.md",
+    "manage/health/node_checks/database_replication.py",
+    "manage/resources/replication",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 OTHER = {"node1": "node2", "node2": "node1"}
@@ -41,7 +45,15 @@ class Rows:
 
     def _command(self, what: str) -> list[str]:
         isolated = ["-I"] if sys.flags.isolated else []
-        return [sys.executable, *isolated, "-m", "lab.soak.client", what, "172.16.20.110", str(self._acknowledged)]
+        return [
+            sys.executable,
+            *isolated,
+            "-m",
+            "tests.drivers.soak.client",
+            what,
+            "172.16.20.110",
+            str(self._acknowledged),
+        ]
 
     @contextmanager
     def written(self) -> Iterator[None]:

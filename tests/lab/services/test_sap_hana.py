@@ -166,7 +166,7 @@ def test_agent_calls_get_pacemaker_compatible_results(site: HanaSite) -> None:
     site.wait("n2 has itself fenced", lambda: [name for _, _, name in site.lab.fencings] == ["n2"])
 
 
-@pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_attribute.py", "host/install/"))
+@pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_attribute.py", "manage/installation/system/"))
 def test_hook_calls_get_the_expected_output_and_exit_codes(site: HanaSite) -> None:
     """susHanaSR, and what SAPHanaSR-hookHelper calls as root for susTkOver and susChkSrv."""
     may_take_over = "/usr/sbin/crm_attribute -n hana_ha1_sra -G -t reboot -q 2>/dev/null; echo $?"

@@ -5,7 +5,7 @@ import pytest
 from lab.namespaces.network import hardware_address
 from tests.lab.plain_site import join_line, plain_machines
 
-pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=25, watches=("heartbeat/network/", "host/joining/"))]
+pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=25, watches=("heartbeat/network/", "manage/nodes/joining/"))]
 
 
 def test_nodes_join_although_arp_resolves_to_their_second_interfaces():

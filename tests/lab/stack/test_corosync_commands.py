@@ -15,8 +15,8 @@ from tests.lab.upgrades.test_upgrade_page import restart_in_maintenance
 from tests.manual import block
 
 WATCHED = (
-    "docs/user/corosync.md", "host/corosync/", "host/joining/", "heartbeat/corosync/config_files.py",
-    "host/stack/conf_editing.py",
+    "docs/user/corosync.md", "manage/stack/corosync/", "manage/nodes/joining/", "heartbeat/corosync/config_files.py",
+    "manage/stack/procedures/conf_editing.py",
 )  # fmt: skip
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
@@ -141,7 +141,7 @@ def test_nodes_are_added_and_removed_without_downtime() -> None:
         assert "Members[2]" in site.do("tar -xOf report.tar* --wildcards '*/node3/corosync.log'")
 
 
-@pytest.mark.long(seconds=110, watches=(*WATCHED, "host/health/"))
+@pytest.mark.long(seconds=110, watches=(*WATCHED, "manage/health/node_checks/"))
 def test_health_reports_corosync_faults_and_second_link_allows_address_change() -> None:
     with machines(3, packages=WITH_SSH) as site:
         second = second_network(site)
@@ -195,7 +195,7 @@ def test_health_reports_corosync_faults_and_second_link_allows_address_change() 
         assert (starts(site), site.lab.fencings) == (1, [])
 
 
-@pytest.mark.long(seconds=170, watches=(*WATCHED, "packages/", "host/install/"))
+@pytest.mark.long(seconds=170, watches=(*WATCHED, "packages/", "manage/installation/system/"))
 def test_rolling_upgrade_and_rolling_restart() -> None:
     def daemons() -> list[str]:
         return site.everywhere("tr '\\0' ' ' </proc/$(systemctl show heartbeat -p MainPID --value)/cmdline")
@@ -232,7 +232,7 @@ def test_rolling_upgrade_and_rolling_restart() -> None:
         survives_a_power_cut_and_a_reboot(site)
 
 
-@pytest.mark.long(seconds=120, watches=(*WATCHED, "host/stack/qdevice_setup.py"))
+@pytest.mark.long(seconds=120, watches=(*WATCHED, "manage/stack/procedures/qdevice_setup.py"))
 def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
     nodes, there = ("node1", "node2"), {"qnetd1": "node4"}
     with machines(4, packages=("openssh-server",)) as site:
@@ -280,7 +280,9 @@ def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
         is_well(site, "node3")
 
 
-@pytest.mark.long(seconds=70, watches=("host/setup/removed_node_keys.py", "host/stack/key_rotation.py"))
+@pytest.mark.long(
+    seconds=70, watches=("manage/nodes/setup/removed_node_keys.py", "manage/stack/procedures/key_rotation.py")
+)
 def test_removing_a_node_that_is_off_replaces_both_keys() -> None:
     with machines(3, packages=("corosync",)) as site:
         site.install()

@@ -12,7 +12,7 @@ import pytest
 from heartbeat.messages import STACK_NAMES, Status, StatusQuery
 from ipc.transport.blocking_client import BlockingConnection
 from lab.probe import boottime_ms
-from lab.testbed.journal import read, starts
+from tests.drivers.testbed.journal import read, starts
 from tests.lab.conftest import KEYS, RESOURCES, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 LINK = "crm corosync link"
 
 
-@pytest.mark.long(seconds=150, watches=("host/corosync/", "host/stack/links.py"))
+@pytest.mark.long(seconds=150, watches=("manage/stack/corosync/", "manage/stack/procedures/links.py"))
 def test_links_change_without_a_new_membership_and_a_renamed_node_rejoins() -> None:
     with machines(2, packages=WITH_SSH) as site:
         site.install()

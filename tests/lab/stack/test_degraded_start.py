@@ -10,15 +10,15 @@ from heartbeat.status_query import running_status
 from lab.namespaces import corosync
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
-from lab.testbed import systemd_node
-from lab.testbed.link_faults import (
+from tests.drivers.testbed import systemd_node
+from tests.drivers.testbed.link_faults import (
     address_on_master,
     missing_address,
     missing_interface,
     missing_names,
     recreate_interface,
 )
-from lab.testbed.systemd_node import BARE, SystemdNode
+from tests.drivers.testbed.systemd_node import BARE, SystemdNode
 from tests.lab.conftest import KEYS
 from tests.lab.plain_site import PlainSite
 
@@ -131,7 +131,7 @@ def test_corosync_waits_for_names_and_its_address(make, kind):
         for each in NAMES:
             site.do(f"sed -i 's/{node.address}/{name}\\nring1_addr: 192.0.2.{name[1]}/' {corosync.CONFIGURATION}", each)
     if kind is SystemdNode:  # n2 has the units of an installation, and n1 has only heartbeat.service
-        place = "from host.install.compatibility_units import place; place(keeps_corosync=True)"
+        place = "from manage.installation.system.compatibility_units import place; place(keeps_corosync=True)"
         site.do(f"{sys.executable} -c '{place}'; systemctl daemon-reload", "n2")
     for name, node in site.lab.nodes.items():
         with missing_address(node):

@@ -39,7 +39,7 @@ def start(lab: Lab) -> str:
     watches=(
         "heartbeat/config/cluster_wide_settings.py",
         "heartbeat/config/ha_cf_editing.py",
-        "host/health/node_consistency.py",
+        "manage/health/node_checks/node_consistency.py",
     ),
 )
 def test_differences_are_reported_and_removed_nodes_leave_no_ucast_line() -> None:

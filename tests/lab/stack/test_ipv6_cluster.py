@@ -9,7 +9,7 @@ from tests.lab.installation.test_first_cluster import crm, invited, is_online
 
 pytestmark = pytest.mark.lab
 
-WATCHES = ("heartbeat/network/", "heartbeat/ip_addresses.py", "host/joining/")
+WATCHES = ("heartbeat/network/", "heartbeat/ip_addresses.py", "manage/nodes/joining/")
 HA_CF = "/etc/ha.d/ha.cf"
 TIMES = "keepalive 300ms\ndeadtime 3\ninitdead 30\nauto_failback on\n"
 

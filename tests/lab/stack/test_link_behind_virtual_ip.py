@@ -2,8 +2,8 @@
 
 import pytest
 
-from lab.testbed.link_faults import address_on_master
-from lab.testbed.recovery_checks import LOG
+from tests.drivers.testbed.link_faults import address_on_master
+from tests.drivers.testbed.recovery_checks import LOG
 
 pytestmark = pytest.mark.lab
 

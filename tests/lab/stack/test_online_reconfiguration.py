@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from lab.namespaces.node import Node
-from lab.testbed.journal import read
+from tests.drivers.testbed.journal import read
 from tests.lab.conftest import KEYS, ClusterMaker, ha_cf
 
 pytestmark = pytest.mark.lab

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from lab.probe import boottime_ms
-from lab.testbed.recovery_checks import LOG
+from tests.drivers.testbed.recovery_checks import LOG
 from tests.lab.conftest import KEYS, ha_cf
 from tests.manual import block
 
@@ -18,7 +18,7 @@ MEASURED = "/var/lib/pacekeeper/times.json"
 
 @pytest.mark.long(
     seconds=50,
-    watches=("heartbeat/daemon/latency_meter.py", "manage/actions/heartbeat_timing.py", "docs/user/timeouts.md"),
+    watches=("heartbeat/daemon/latency_meter.py", "manage/stack/native/heartbeat_timing.py", "docs/user/timeouts.md"),
 )
 def test_stall_is_measured_and_recommended_deadtime_is_applied_online(make_cluster):
     cluster = make_cluster(3, start=False)

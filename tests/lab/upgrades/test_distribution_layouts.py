@@ -17,7 +17,9 @@ from tests.lab.upgrades.test_rpm import BASE, made
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),
-    pytest.mark.long(seconds=90, watches=("ipc/system/linux_distribution.py", "host/install/", "packages/rpm/")),
+    pytest.mark.long(
+        seconds=90, watches=("ipc/system/linux_distribution.py", "manage/installation/system/", "packages/rpm/")
+    ),
     pytest.mark.skipif(not all(map(shutil.which, ("rpmbuild", "corosync"))), reason="needs rpmbuild and corosync"),
 ]
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.waiting import wait_for
-from lab.testbed.single_node import Machine
-from lab.testbed.systemd_node import unavailable
+from tests.drivers.testbed.single_node import Machine
+from tests.drivers.testbed.systemd_node import unavailable
 from tests.lab import debian_package
 from tests.lab.installed_documentation import assert_documentation_is_installed
 

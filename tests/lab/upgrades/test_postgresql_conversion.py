@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from lab.namespaces.node import COMMANDS
-from lab.postgresql.cluster import Database, cluster, missing
+from tests.drivers.postgresql.cluster import Database, cluster, missing
 from tests.lab import released
 
 pytestmark = [

@@ -6,7 +6,7 @@ import pytest
 
 from crmd.client import Client
 from lab.namespaces.node import COMMANDS
-from lab.postgresql.cluster import CLONE, Database, cluster, missing
+from tests.drivers.postgresql.cluster import CLONE, Database, cluster, missing
 from tests.lab import released
 
 pytestmark = [

@@ -13,8 +13,8 @@ import pytest
 from cib.document import Document
 from crmsh.tools.legacy_node_state import convert_timestamps
 from lab.namespaces.lab import Lab, available, boottime
-from lab.testbed.journal import double_starts, read
-from lab.testbed.recovery_checks import ALARMS
+from tests.drivers.testbed.journal import double_starts, read
+from tests.drivers.testbed.recovery_checks import ALARMS
 from tests.lab.conftest import KEYS, RESOURCES, cib, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -187,7 +187,7 @@ def test_election_works_with_a_released_collector_and_voter(released_commands: P
             assert [name for *_, name in lab.fencings] == ["a-old"]
 
 
-@pytest.mark.long(seconds=20, watches=("manage/actions/fence_registration.py", "crmsh/tools/stonith_admin.py"))
+@pytest.mark.long(seconds=20, watches=("manage/fencing/devices/fence_registration.py", "crmsh/tools/stonith_admin.py"))
 def test_a_released_dc_fences_with_a_registered_device_and_level(mixed: Mixed) -> None:
     mixed.start(OLD)
     mixed.wait_for("the released node runs everything alone", dc=OLD, online=(OLD,))

@@ -13,7 +13,7 @@ import pytest
 
 from ipc.version import VERSION
 from lab.namespaces.lab import Lab, available
-from lab.testbed.recovery_checks import ALARMS
+from tests.drivers.testbed.recovery_checks import ALARMS
 from tests.lab.conftest import KEYS, cib, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -69,7 +69,7 @@ def check_whole(lab: Lab, configured: str, secret_of: str, reference: str) -> No
 
 
 @pytest.mark.long(
-    seconds=20, watches=("cib/disk/", "crmd/incidents/", "heartbeat/daemon/state_file.py", "host/backups/")
+    seconds=20, watches=("cib/disk/", "crmd/incidents/", "heartbeat/daemon/state_file.py", "manage/backups/")
 )
 @pytest.mark.parametrize("commit", COMMITS)
 def test_stored_state_is_loaded_completely(lab: Lab, commit: str) -> None:

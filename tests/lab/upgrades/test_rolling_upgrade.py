@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from lab.namespaces.lab import Lab, available
-from lab.testbed.journal import double_starts, read
+from tests.drivers.testbed.journal import double_starts, read
 from tests.lab.conftest import KEYS, cib, ha_cf
 from tests.lab.upgrades.test_released_members import Mixed, told
 

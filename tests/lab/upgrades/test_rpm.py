@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from host.install.file_diversions import OWN_LIST
+from manage.installation.system.file_diversions import OWN_LIST
 from tests.lab import debian_package
 from tests.lab.debian_site import Site, machines
 from tests.lab.installed_documentation import assert_documentation_is_installed
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("packages/", "host/install/", "docs/user/installation.md")
+WATCHED = ("packages/", "manage/installation/system/", "docs/user/installation.md")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(2400),

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from lab.postgresql.cluster import missing
+from tests.drivers.postgresql.cluster import missing
 from tests.lab import debian_package
 from tests.lab.debian_site import machines
 from tests.lab.manual_service import starts
@@ -17,7 +17,13 @@ from tests.lab.services.test_postgresql_manual import SHOP, sql, wait_served
 from tests.lab.upgrades.test_upgrade_page import versions
 from tests.manual import block
 
-WATCHED = ("docs/user/upgrade.md", "packages/", "host/rolling_restart/", "host/health/upgrade/", "ocf/IPaddr2.py")
+WATCHED = (
+    "docs/user/upgrade.md",
+    "packages/",
+    "manage/nodes/rolling_restart/",
+    "manage/installation/upgrade_check/",
+    "ocf/IPaddr2.py",
+)
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 AT_BOOT, ONLY = ADDRESSES = ("172.16.20.100", "198.51.100.5")
@@ -327,7 +333,7 @@ def test_a_cluster_before_release_1_2_must_install_it_first():
         assert ("upgrade.unsupported", "wrong") in findings(site, "crm cluster health --json")
 
 
-@pytest.mark.long(seconds=60, watches=("host/joining/", "ipc/version.py"))
+@pytest.mark.long(seconds=60, watches=("manage/nodes/joining/", "ipc/version.py"))
 def test_a_machine_before_release_1_2_cannot_join():
     with machines() as site:
         site.install(["node1"])

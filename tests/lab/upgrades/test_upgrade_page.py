@@ -7,7 +7,7 @@ from tests.lab.debian_site import Site, cluster, machines
 from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("docs/user/upgrade.md", "packages/", "host/install/")
+WATCHED = ("docs/user/upgrade.md", "packages/", "manage/installation/system/")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 

@@ -75,7 +75,7 @@ def test_a_node_is_patched_fenced_and_confirmed_as_off(make_cluster: ClusterMake
     asyncio.run(night())
 
 
-@pytest.mark.long(seconds=25, watches=("manage/frontend/actions/", "manage/effects/"))
+@pytest.mark.long(seconds=25, watches=("manage/frontend/actions/", "manage/state/command_outcomes/"))
 def test_a_job_reports_a_failed_stop_and_its_fencing(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab

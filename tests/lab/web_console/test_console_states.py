@@ -19,7 +19,7 @@ from tests.unit.console.served import log_in
 
 pytestmark = [*MARKS, pytest.mark.timeout(900)]
 
-WATCHED = ("manage/frontend/view_models/", "manage/status/health_finding")
+WATCHED = ("manage/frontend/view_models/", "manage/health/findings/health_finding")
 MEMBERS = {"service": ("one", "two"), "three": ("three",), "four": ("four",)}
 LISTS = """\
 role part read ref:four read xpath://nodes read xpath://lrm_resource[@id='four']

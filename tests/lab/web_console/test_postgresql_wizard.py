@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from lab.postgresql.cluster import missing
+from tests.drivers.postgresql.cluster import missing
 from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles
 from tests.lab.plain_site import plain_pair
 from tests.lab.web_console.test_console_links import press

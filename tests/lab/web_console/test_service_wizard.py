@@ -5,7 +5,7 @@ import json
 import pytest
 
 from lab.namespaces.lab import Lab
-from lab.testbed.systemd_node import SystemdNode, unavailable
+from tests.drivers.testbed.systemd_node import SystemdNode, unavailable
 from tests.lab.conftest import ha_cf
 from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles
 from tests.lab.plain_site import DEADTIME_S, PlainSite

@@ -21,11 +21,11 @@ from crmd.serving.read_only_requests import only_reads
 from crmd.wire import decode_request, encode
 from ipc.files.node_directories import NodeDirectories
 from ipc.transport.blocking_client import FramedSocket
-from lab.sweep.administrator import Administrator
-from lab.sweep.agents import Instance, service_of
-from lab.sweep.setups import IDLE, Setup
-from lab.sweep.site import Site
 from lrmd.messages import Operation
+from tests.drivers.sweep.administrator import Administrator
+from tests.drivers.sweep.agents import Instance, service_of
+from tests.drivers.sweep.setups import IDLE, Setup
+from tests.drivers.sweep.site import Site
 from tests.property.changes.configurations import Configuration, read_xml, write_xml
 from tests.property.changes.scenarios import BROKEN
 

@@ -13,7 +13,7 @@ from cib.tree.xml import parse_xml, to_canonical
 from crmd.messages import TryWrites
 from crmsh.levels.configuration.configure import LEVEL
 from ipc.files.node_directories import NodeDirectories
-from manage.language.keywords import USAGES
+from manage.configuration.language.keywords import USAGES
 from tests.unit.crmsh.staged import NODES, Result, cluster_with, crm, isolate
 
 BASE = (

@@ -10,12 +10,12 @@ from cib.document import Document
 from cib.patches.diff import compare, compare_by_journal
 from cib.tree.xml import ids_in
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration import working_copy
-from manage.configuration.sections import object_id
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import partial_status
-from manage.status.reader import read_status
-from manage.status.resource_location import find_views
+from manage.configuration.editing import working_copy
+from manage.configuration.editing.sections import object_id
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.state.status.queries import partial_status
+from manage.state.status.reader import read_status
+from manage.state.status.resource_location import find_views
 from tests.seeds import BULK, first_seed
 from tests.unit.crmsh.samples import TWO_NODES
 

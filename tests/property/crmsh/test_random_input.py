@@ -17,7 +17,7 @@ from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.completion import complete_line
 from manage.cib_backend import FileBackend
-from manage.language.keywords import USAGES
+from manage.configuration.language.keywords import USAGES
 from tests.property.crmsh.confined import confined
 from tests.seeds import BULK
 from tests.unit.crmsh.samples import TWO_NODES

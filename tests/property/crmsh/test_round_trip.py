@@ -9,13 +9,13 @@ from random import Random
 import pytest
 
 from cib.tree.xml import Element, children, clone, parent_of, remove_element, serialise, tag_of, to_canonical
-from manage.configuration.legacy_options import upgrade_legacy_options
-from manage.configuration.load_files import parse_text
-from manage.configuration.load_objects import load_objects
-from manage.configuration.object_sort_order import as_loaded
-from manage.configuration.sections import CONTAINERS
-from manage.configuration.show import select, text_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.legacy_options import upgrade_legacy_options
+from manage.configuration.editing.load_files import parse_text
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.object_sort_order import as_loaded
+from manage.configuration.editing.sections import CONTAINERS
+from manage.configuration.editing.show import select, text_of
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.differential.generate import generate
 from tests.differential.schema_documents import valid_document
 from tests.seeds import BULK

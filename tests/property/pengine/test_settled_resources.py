@@ -9,7 +9,7 @@ from lxml import etree
 
 from cib.document import Document
 from cib.errors import CibError
-from manage.simulation.status_updates import write_changes
+from manage.state.simulation.status_updates import write_changes
 from pengine.graph import Graph, Synapse
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.graph_execution import simulate

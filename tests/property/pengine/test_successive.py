@@ -13,7 +13,7 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.patchset import Patch, diff
 from cib.values.attribute_names import NOT_READY
-from manage.simulation.status_updates import write_changes
+from manage.state.simulation.status_updates import write_changes
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.graph_execution import simulate

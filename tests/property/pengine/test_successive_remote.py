@@ -8,7 +8,7 @@ import pytest
 from lxml import etree
 
 from cib.document import Document
-from manage.simulation.status_updates import write_changes
+from manage.state.simulation.status_updates import write_changes
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule
 from pengine.simulation.graph_execution import simulate

@@ -13,7 +13,7 @@ from lxml import etree
 from bench.generated import mixed
 from cib.document import Document
 from cib.errors import CibError
-from manage.simulation.status_updates import write_changes
+from manage.state.simulation.status_updates import write_changes
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.scheduler import schedule
 from pengine.simulation.graph_execution import simulate

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.simulation.placement_explanation import text_lines
+from manage.state.simulation.placement_explanation import text_lines
 from pengine.explain.first_cause import CauseTracer
 from pengine.explain.resource_placement import NothingToExplain, explain
 from pengine.scheduler import decide

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from manage.simulation.text_output import event_lines
-from manage.simulation.transition_summary import summarize, summary_lines
+from manage.state.simulation.text_output import event_lines
+from manage.state.simulation.transition_summary import summarize, summary_lines
 from pengine.explain.unrunnable_resources import unrunnable_notices
 from pengine.graph import Graph
 from pengine.scheduler import decide, score_lines

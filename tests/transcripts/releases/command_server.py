@@ -33,7 +33,7 @@ def preload():
         for each in pkgutil.walk_packages(import_module(package).__path__, f"{package}."):
             if not each.name.endswith("__main__"):
                 module = import_module(each.name)
-                if each.name == "manage.language.parse":
+                if each.name == "manage.configuration.language.parse":
                     module.parse_line("primitive vip Dummy")  # Builds the parser.
     gc.freeze()
 

@@ -10,8 +10,8 @@ from cib.errors import AccessDeniedError
 from cib.operations import apply_requests, read
 from cib.requests import Request
 from crmd.serving import listener
-from manage.actions.acl_roles import assign_role, describe_access
-from manage.actions.edit_configuration import edit, set_property
+from manage.access.acl_roles import assign_role, describe_access
+from manage.configuration.change.edit_configuration import edit, set_property
 from manage.frontend.actions.dry_run import MemoryBackend
 
 CIB = b"""<cib admin_epoch="0" epoch="5" num_updates="0" validate-with="pacemaker-3.9"><configuration>

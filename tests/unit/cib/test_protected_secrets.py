@@ -9,10 +9,10 @@ from cib.errors import CibError, NotFoundError
 from cib.operations import apply_requests, read
 from cib.requests import Request
 from cib.values.parameter_digests import operation_digest
-from manage.actions.acl_roles import assign_role
-from manage.actions.edit_configuration import edit
+from manage.access.acl_roles import assign_role
+from manage.configuration.change.edit_configuration import edit
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.simulation.cluster_plan import ClusterPlan
 
 DIGEST = operation_digest({"password": "s3cr3t-1", "options": "user=a,password=s3cr3t-2"}, 0)
 CIB = f"""<cib admin_epoch="0" epoch="5" num_updates="0" validate-with="pacemaker-3.9" have-quorum="1" dc-uuid="1">

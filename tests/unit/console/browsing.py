@@ -9,10 +9,10 @@ from starlette.testclient import TestClient
 from console.web.application import application
 from console.web.local_login import LocalAuthenticator
 from console.web.security_middleware import RequestGuard
-from host.health import assessment
 from manage.frontend.cib_source import FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread
+from manage.health import assessment
 
 HOST = "127.0.0.1:7630"
 

@@ -22,10 +22,10 @@ from crmd.messages import (
     UpdateAttribute,
 )
 from ipc import exit_codes
-from manage.simulation.editable_status import StatusCopy
-from manage.simulation.injected_events import OFFLINE, Injections, NodeModified
-from manage.status.model import NodeView
-from manage.status.reader import read_status
+from manage.state.simulation.editable_status import StatusCopy
+from manage.state.simulation.injected_events import OFFLINE, Injections, NodeModified
+from manage.state.status.model import NodeView
+from manage.state.status.reader import read_status
 from stonith.messages import DeviceAnswer
 
 if TYPE_CHECKING:

@@ -63,8 +63,8 @@ from ipc.log.record import Note
 from ipc.tool_error import Failure
 from ipc.transport import unix_sockets
 from manage.frontend.page_render_thread import PageThread
-from manage.status.background_health_results import encode_failover
-from manage.status.health_finding import WELL, Finding
+from manage.health.findings.background_health_results import encode_failover
+from manage.health.findings.health_finding import WELL, Finding
 from pengine.wire import Seen
 from tests.unit.console import deeds
 

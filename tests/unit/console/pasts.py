@@ -24,7 +24,6 @@ from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext
 from console.web.security_middleware import RequestGuard
 from console.web.server import configuration
-from host.health import assessment
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
@@ -32,6 +31,7 @@ from manage.cib_backend import Backend, FileBackend
 from manage.frontend.cib_source import ConnectionStatus, FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread
+from manage.health import assessment
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import SECRET
 from tests.unit.crmsh.past import BEGAN, PastNode

@@ -12,7 +12,6 @@ from crmsh.levels.framework.command_framework import Level
 from crmsh.levels.operation.node import LEVEL as NODE
 from crmsh.levels.operation.site import LEVEL as SITE
 from crmsh.levels.resources.resource import LEVEL as RESOURCE
-from host.health import assessment
 from manage.cib_backend import FileBackend
 from manage.common.suggested_fix import Remedy
 from manage.frontend.actions.catalogue import KINDS, action_for_remedy, command_of, kind_of
@@ -21,6 +20,7 @@ from manage.frontend.actions.dry_run import MemoryBackend
 from manage.frontend.actions.preview import preview
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.health import assessment
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import LOST, WELL
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from console.view_models.availability_chart import SERVICES_MAX, availability_chart
 from crmd.incidents.records import Outage
 from manage.frontend.view_models.incidents import incident_view
-from manage.history.incidents import Incidents
+from manage.state.history.incidents import Incidents
 from tests.unit.console.clusters import WELL
 from tests.unit.console.example_shop import DAY_MS, failover, month_of_incidents
 from tests.unit.console.living import House

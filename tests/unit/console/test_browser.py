@@ -99,7 +99,7 @@ def test_announcements_are_current_and_include_recovery(console: Served, window:
 
 def test_job_updates_preserve_focus(console: Served, window: Window, monkeypatch) -> None:
     may_end = threading.Event()
-    monkeypatch.setattr("manage.effects.watching.wait_until_idle", lambda *_: may_end.wait(600))
+    monkeypatch.setattr("manage.state.command_outcomes.watching.wait_until_idle", lambda *_: may_end.wait(600))
     window.open(f"{console.address}/act?action=resource.unmanage&name=web")
     window.wait_for("No running resources will be interrupted")
     window.wait(2000)

@@ -10,12 +10,12 @@ import pytest
 from cib.tree.xml import to_canonical
 from console.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
 from console.drafts.forms import parse_element
-from manage.agents.metadata import read_metadata
-from manage.configuration.load_objects import replace_objects
-from manage.configuration.show import select, text_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
-from manage.language.parsed_objects import AgentSpec
+from manage.configuration.editing.load_objects import replace_objects
+from manage.configuration.editing.show import select, text_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
+from manage.configuration.language.parsed_objects import AgentSpec
+from manage.resources.agents.metadata import read_metadata
 from tests.unit.crmsh.samples import TWO_NODES
 
 CASES = sorted((Path(__file__).parents[2] / "differential" / "cases").glob("*.xml"))

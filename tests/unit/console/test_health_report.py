@@ -7,14 +7,14 @@ import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
-from host.health import assessment
 from manage.common.suggested_fix import advise
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.status.background_health_results import not_run
-from manage.status.failover_readiness import FailoverReason, ServiceFailover
-from manage.status.health_finding import NEVER_RESET, UNSEEN, WRONG, Finding
-from manage.status.replication_status import ReplicaStatus, WalStatus
+from manage.health import assessment
+from manage.health.findings.background_health_results import not_run
+from manage.health.findings.health_finding import NEVER_RESET, UNSEEN, WRONG, Finding
+from manage.state.status.failover_readiness import FailoverReason, ServiceFailover
+from manage.state.status.replication_status import ReplicaStatus, WalStatus
 from tests.unit.console.clusters import AT, HEALTHY
 from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import Person, at_night

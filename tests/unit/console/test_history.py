@@ -13,11 +13,11 @@ from starlette.testclient import TestClient
 from console.web.application import application
 from console.web.local_login import LocalAuthenticator
 from console.web.security_middleware import RequestGuard
-from host.health import assessment
 from ipc.log.record import Note
 from manage.frontend.cib_source import ClusterOrigin, open_origin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.page_render_thread import PageThread
+from manage.health import assessment
 from tests.unit.console import chromium
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import HOSTILE_TEXT, SECRET

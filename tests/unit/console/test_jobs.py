@@ -8,7 +8,7 @@ import pytest
 
 from ipc.system import syscalls
 from ipc.tool_error import Failure
-from manage.configuration.recorded_changes import RecordedChange
+from manage.configuration.versions.recorded_changes import RecordedChange
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.job_records import DONE, FAILED, JOBS_MAX, Job, Jobs
 

@@ -9,10 +9,10 @@ import pytest
 from bench.generated import mixed
 from console.view_models.constraints import constraints
 from console.view_models.resource_graph import resource_graph
-from host.health import assessment
 from manage.frontend.cib_source import FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
-from manage.status.service_status import read_status_with_services
+from manage.health import assessment
+from manage.state.status.service_status import read_status_with_services
 from pengine.wire import Seen
 from tests.unit.console.clusters import LOST, WELL
 from tests.unit.console.living import house

@@ -20,7 +20,7 @@ from console.web.connection_limits import ConnectionLimits
 from console.web.listener import accept_connections
 from console.web.security_middleware import LoginQuotas, QuotaExceeded
 from console.web.server import HEAD_S, HeaderTimeoutProtocol, configuration
-from manage.certificates import issue_for_browsers, make_ca
+from manage.access.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import HEALTHY
 from tests.unit.console.living import HOST, House, house, user_line
 

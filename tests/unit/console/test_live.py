@@ -324,7 +324,7 @@ async def _always() -> bool:
 
 
 def test_a_cib_over_the_memory_limit_is_not_loaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("manage.status.cib_subscription.memory_left", lambda: 1000)
+    monkeypatch.setattr("manage.state.status.cib_subscription.memory_left", lambda: 1000)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
@@ -337,7 +337,7 @@ def test_a_cib_over_the_memory_limit_is_not_loaded(tmp_path: Path, monkeypatch: 
 
 
 def test_a_large_cib_shows_a_loading_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("manage.status.cib_subscription.LARGE_BYTES", 1000)
+    monkeypatch.setattr("manage.state.status.cib_subscription.LARGE_BYTES", 1000)
 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:

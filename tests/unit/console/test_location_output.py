@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from console.view_models.metrics import metrics
-from manage.actions.constraint_listing import listing
-from manage.configuration.graphviz_output import dot_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.graphviz_output import dot_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.constraint_listing import listing
 from tests.unit.console.clusters import WELL
 from tests.unit.console.test_status_summary import picture_of
 

@@ -19,7 +19,7 @@ from crmsh.levels.root import LEVEL
 from lab.namespaces.waiting import wait_for
 from manage.cib_backend import FileBackend
 from manage.frontend.actions import action_queue
-from manage.simulation.editable_status import StatusCopy
+from manage.state.simulation.editable_status import StatusCopy
 from tests.unit.console import deeds
 from tests.unit.console.clusters import WELL, cluster, node, operation
 from tests.unit.console.drafting import Editor
@@ -102,7 +102,7 @@ def test_an_error_that_only_the_cluster_finds_is_shown_before_it_is_overridden(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     error = Report("sbd.timeout", "error", "the timeout is too short", "primitive", "power")
-    monkeypatch.setattr("manage.configuration.resources_check.check_sbd", lambda copy, backend: [error])
+    monkeypatch.setattr("manage.configuration.checks.resources_check.check_sbd", lambda copy, backend: [error])
     address, shown = client.draft("primitive web Dummy meta priority=7")
     job = client.finished(client.http.post(f"{address}/commit", json={"expect": shown["expect"]}))
     assert (job["state"], client.controller.writers) == ("failed", [])

@@ -80,7 +80,7 @@ def test_visible_failures_are_shown_without_a_guessed_reason(tmp_path: Path) -> 
 def test_actions_are_offered_only_for_writable_objects(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     waits = []
     monkeypatch.setattr(
-        "manage.effects.watching.ChangeWatch._await_update", lambda _watch, _data, end: waits.append(end)
+        "manage.state.command_outcomes.watching.ChangeWatch._await_update", lambda _watch, _data, end: waits.append(end)
     )
 
     async def play(person: Person) -> None:

@@ -20,7 +20,7 @@ from console.web.server import configuration
 from crmd.remote_access.credential_files import SESSIONS
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.certificates import issue_for_browsers, make_ca
+from manage.access.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 

@@ -6,14 +6,14 @@ from datetime import UTC
 import pytest
 
 from crmd.messages import TryWrites
-from host.health import assessment
 from ipc.tool_error import Failure
 from manage.frontend.actions.action_queue import ActionQueue
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.preview_validation import NOT_CHECKED, checked
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.status.controller_status import query_controller_status
+from manage.health import assessment
+from manage.state.status.controller_status import query_controller_status
 from tests.unit.crmsh.staged import backend_of, cluster_with, isolate
 
 

@@ -19,7 +19,7 @@ from console.web.peer_console_client import use_node_certificate
 from console.web.server import configuration
 from console.web.template_rendering import STATIC
 from console.web.url_prefix import UrlPrefixMiddleware
-from manage.certificates import issue_for_browsers, make_ca
+from manage.access.certificates import issue_for_browsers, make_ca
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import HOSTILE, WELL
 from tests.unit.console.living import house, user_line

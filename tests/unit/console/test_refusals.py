@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from manage.status.failover_readiness import FailoverReason, ServiceFailover
+from manage.state.status.failover_readiness import FailoverReason, ServiceFailover
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import FROM_HERE, Person, at_night

@@ -11,7 +11,7 @@ from cib.access.acls import Subject
 from cib.document import Document
 from console.view_models.users_and_roles import TrialAs, permitted_tasks
 from ipc.tool_error import Failure
-from manage.actions.acl_roles import role_of
+from manage.access.acl_roles import role_of
 from manage.frontend.actions import catalogue
 from manage.frontend.actions.acl_actions import KINDS
 from manage.frontend.actions.catalogue import Order

@@ -11,13 +11,13 @@ import pytest
 from bench.generated import mixed
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import FenceRecord
-from host.health import assessment
 from manage.common.suggested_fix import advise
 from manage.frontend.cib_source import FileOrigin
 from manage.frontend.cluster_snapshot import SnapshotCache
 from manage.frontend.view_models.capitalisation import begun
 from manage.frontend.view_models.suggested_fixes import remedy_view
-from manage.status.service_status import read_status_with_services
+from manage.health import assessment
+from manage.state.status.service_status import read_status_with_services
 from pengine.wire import Seen
 from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser

@@ -8,14 +8,14 @@ import pytest
 
 from bench.generated import Situation, mixed
 from cib.patches.patch import Create, Delete, Patch
-from host.health import assessment
 from manage.frontend.cib_source import FileOrigin, LoadedCib
 from manage.frontend.cluster_snapshot import NEWEST, Snapshot, SnapshotCache
 from manage.frontend.view_models.last_operations import events
 from manage.frontend.view_models.nodes import nodes
 from manage.frontend.view_models.resources import rows
-from manage.status.health import findings
-from manage.status.incremental_cluster_state import IncrementalState
+from manage.health import assessment
+from manage.health.findings.health import findings
+from manage.state.status.incremental_cluster_state import IncrementalState
 from pengine.local_timezone import process_zone
 from tests.unit.console.clusters import AT, SICK, WELL, cluster, node, operation
 

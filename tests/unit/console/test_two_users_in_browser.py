@@ -8,8 +8,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from manage.configuration.show import select, text_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.show import select, text_of
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.console.chromium import DESK, READY, Chromium, Window
 from tests.unit.console.served import Served, log_in
 

@@ -2,7 +2,7 @@
 
 from cib.configuration import node_id
 from cib.typed_views.transient_node_attributes import transient_values
-from lab.simulator.scripted_cluster import DEVICE, Stage
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 
 
 def cib(*resources: str, stonith: bool = False, options: str = "", nodes: tuple[str, ...] = ()) -> str:

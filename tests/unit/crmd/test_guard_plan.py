@@ -5,7 +5,7 @@ import pytest
 from cib.document import Document
 from crmd.recorded.guard_plan import GuardPlan
 from lrmd.systemd.guard_list import GuardedDisk
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import EMPTY
 
 WEB = "primitive web systemd:web"

@@ -3,7 +3,7 @@
 import time
 
 from cib.document import Document
-from manage.effects.service_states import ServiceStates
+from manage.state.command_outcomes.service_states import ServiceStates
 from pengine.explain.explanation_types import PartView
 from pengine.explain.resource_placement import explain
 

@@ -34,10 +34,10 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from ipc import exit_codes
-from lab.simulator.scripted_cluster import Stage
-from lab.sweep.administrator import RootBackend
 from manage.cib_backend import LiveBackend
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from tests.drivers.simulator.scripted_cluster import Stage
+from tests.drivers.sweep.administrator import RootBackend
 from tests.unit.crmd.stack import cib
 
 NODES = ("n1", "n2", "n3")

@@ -13,8 +13,8 @@ from heartbeat.config.ha_cf_editing import with_node, without_node
 from heartbeat.config.reload_diff import compare_config
 from heartbeat.file_changes import LinkNow, NodeSnapshot, ReloadResult
 from heartbeat.preflight_checks import check_all
-from host.health.node_consistency import compare, unused_addresses
 from ipc.files.node_directories import NodeDirectories
+from manage.health.node_checks.node_consistency import compare, unused_addresses
 
 NODES = ("n1", "n2", "n3")
 USUAL = "keepalive 1\nwarntime 2\ndeadtime 5\ninitdead 60\nauto_failback on\nnode n1 n2 n3\nbcast eth0\n"

@@ -9,8 +9,8 @@ from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.ha_cf_reference import DIRECTIVES, IGNORED_SECTION
 from heartbeat.config.log_destinations import facility_of, logfile_of
 from heartbeat.realtime_scheduling import PRIORITY_DEFAULT
-from host.joining import initial_config
 from ipc.files.node_directories import NodeDirectories
+from manage.nodes.joining import initial_config
 
 INIT = " ('crm cluster init' writes "
 ENTRIES = {entry.name: entry for entry in DIRECTIVES if entry.section != IGNORED_SECTION}

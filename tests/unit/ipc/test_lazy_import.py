@@ -49,8 +49,8 @@ def test_lazy_imports_match_the_type_checked_imports(path):
 @pytest.mark.parametrize(
     ("line", "needless"),
     [
-        ("status", "manage.configuration.working_copy manage.language.parse pengine.scheduler"),
-        ("configure show", "manage.status.reader pengine.unpack cib.checks"),
+        ("status", "manage.configuration.editing.working_copy manage.configuration.language.parse pengine.scheduler"),
+        ("configure show", "manage.state.status.reader pengine.unpack cib.checks"),
     ],
 )
 def test_read_only_commands_load_no_modules_for_writes_or_remote_access(tmp_path, line, needless):

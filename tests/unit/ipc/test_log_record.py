@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ipc.log.record import Note, render
-from manage.history.log_entry import read_entry
+from manage.state.history.log_entry import read_entry
 
 
 @pytest.mark.parametrize(

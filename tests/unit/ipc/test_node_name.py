@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 from heartbeat import node_name_checks
-from host.joining.config_file_transfer import JoinFiles
-from host.joining.messages import File
 from ipc.files.node_directories import NodeDirectories
 from ipc.system import node_name
 from ipc.system.node_name import chosen_node_name, forget_node_name, local_node_name, store_node_name
+from manage.nodes.joining.config_file_transfer import JoinFiles
+from manage.nodes.joining.messages import File
 
 
 @pytest.fixture

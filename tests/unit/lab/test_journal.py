@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from lab.testbed.journal import double_starts, read, starts
+from tests.drivers.testbed.journal import double_starts, read, starts
 
 
 def journal(tmp_path: Path, text: str) -> Path:

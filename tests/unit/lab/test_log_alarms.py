@@ -3,7 +3,7 @@
 import pytest
 
 from ipc.log.record import Note, render
-from lab.testbed.recovery_checks import ALARMS
+from tests.drivers.testbed.recovery_checks import ALARMS
 
 CHILD = {"process": "crmd", "pid": 7}
 

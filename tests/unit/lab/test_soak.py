@@ -2,12 +2,12 @@
 
 import json
 
-from lab.soak.client import read_acknowledged
-from lab.soak.ledger import lost_writes
-from lab.soak.report import SoakResult, Writes, as_json, as_text
-from lab.soak.rounds import FAULTS, draw
-from lab.soak.runner import outage
-from lab.testbed.fault_loop import RoundResult
+from tests.drivers.soak.client import read_acknowledged
+from tests.drivers.soak.ledger import lost_writes
+from tests.drivers.soak.report import SoakResult, Writes, as_json, as_text
+from tests.drivers.soak.rounds import FAULTS, draw
+from tests.drivers.soak.runner import outage
+from tests.drivers.testbed.fault_loop import RoundResult
 
 
 def test_a_seed_always_gives_the_same_rounds():

@@ -5,9 +5,9 @@
 
 from crmsh.levels.framework.command_framework import Level, level_below
 from crmsh.levels.root import LEVEL
-from host.commands import COMMANDS, DAEMONS
-from lab.sweep.steps import STEPS
-from manage.language.keywords import USAGES
+from manage.configuration.language.keywords import USAGES
+from manage.installation.commands import COMMANDS, DAEMONS
+from tests.drivers.sweep.steps import STEPS
 
 
 def names(level: str, commands: str) -> set[str]:

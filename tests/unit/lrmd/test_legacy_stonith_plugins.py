@@ -11,7 +11,7 @@ import pytest
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.legacy_stonith_plugins import DIRECTORY, ClassicPlugins
 from lrmd.messages import AgentName, OcfExit, Operation
-from manage.agents.metadata import agent_types
+from manage.resources.agents.metadata import agent_types
 from stonith.agent_metadata import parse_metadata
 
 INSTALLED = pytest.mark.skipif(not shutil.which("stonith"), reason="cluster-glue is missing")

@@ -11,7 +11,7 @@ from lrmd.classes.agent_class import AgentNotFound
 from lrmd.messages import AgentName, Operation
 from lrmd.systemd import drop_in, start_guards, start_permits
 from lrmd.systemd.guard_list import GuardedDisk, GuardedUnit, GuardList
-from manage.agents.agent_process import finder
+from manage.resources.agents.agent_process import finder
 from ocf.lib.fstab import FstabEntry
 from ocf.lib.mounts import parse_mountinfo
 

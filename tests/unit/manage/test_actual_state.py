@@ -9,14 +9,14 @@ from lxml import etree
 
 from cib.document import Document
 from crmsh.full_screen.dashboard import dashboard
-from host.health import assessment
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.view_models.resources import rows, service_rows
 from manage.frontend.view_models.services import service_table
-from manage.status.display_words import CONDITION_WORDS, STATE_WORDS, finding_lines
-from manage.status.health_finding import UNSEEN, WRONG, Finding
-from manage.status.service_text import sentence
+from manage.health import assessment
+from manage.health.findings.health_finding import UNSEEN, WRONG, Finding
+from manage.state.status.display_words import CONDITION_WORDS, STATE_WORDS, finding_lines
+from manage.state.status.service_text import sentence
 from pengine.explain.availability_types import STATES, Condition
 from tests.transcripts.pengine.clusters import NOW, read
 

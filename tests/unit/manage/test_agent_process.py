@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from lrmd.messages import AgentName, Operation, OperationStatus
-from manage.agents import agent_process
-from manage.agents.agent_process import run_agent_locally
+from manage.resources.agents import agent_process
+from manage.resources.agents.agent_process import run_agent_locally
 
 SLEEPER = """#!/bin/sh
 sleep 99 &

@@ -9,10 +9,10 @@ import pytest
 
 from crmd.client import ClientError
 from lrmd.systemd import drop_in
-from manage.agents import agent_process, metadata
-from manage.agents.metadata import agent_types, providers_of, read_metadata
-from manage.configuration.agents_check import check_agents
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.agents_check import check_agents
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.agents import agent_process, metadata
+from manage.resources.agents.metadata import agent_types, providers_of, read_metadata
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 
 AGENT = """\

@@ -1,7 +1,7 @@
 """The progress of a wait announces no start that a probe may make needless."""
 
 from cib.document import Document
-from manage.configuration.predicted_actions import certain_steps_of
+from manage.state.command_outcomes.predicted_actions import certain_steps_of
 
 CIB = """<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0" have-quorum="1"><configuration>
 <crm_config><cluster_property_set id="o"><nvpair id="f" name="stonith-enabled" value="false"/></cluster_property_set>

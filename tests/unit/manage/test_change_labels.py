@@ -3,7 +3,7 @@
 import pytest
 
 from cib.document import Document
-from manage.history.cib_versions import changes_between
+from manage.state.history.cib_versions import changes_between
 
 
 def cib(section=""):

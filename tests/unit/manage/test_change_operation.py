@@ -8,17 +8,17 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.atomic_script import run_atomically
 from ipc.tool_error import Failure
-from manage.actions.edit_configuration import edit, read_copy
-from manage.change.operation import AcceptingRemovals, ChangeRejected, Dialogue, make_change
-from manage.change.raw_requests import apply_requests
-from manage.change.review import Review
 from manage.cib_backend import FileBackend
-from manage.configuration.merge_documents import Conflict
-from manage.configuration.precommit_checks import CheckPolicy
-from manage.effects.preview_lines import preview_lines
-from manage.simulation.cluster_plan import ClusterPlan
-from manage.status.reader import read_status
-from manage.status.stopped_resources import names_to_explain
+from manage.configuration.change.edit_configuration import edit, read_copy
+from manage.configuration.change.operation import AcceptingRemovals, ChangeRejected, Dialogue, make_change
+from manage.configuration.change.raw_requests import apply_requests
+from manage.configuration.change.review import Review
+from manage.configuration.checks.precommit_checks import CheckPolicy
+from manage.configuration.editing.merge_documents import Conflict
+from manage.state.command_outcomes.preview_lines import preview_lines
+from manage.state.simulation.cluster_plan import ClusterPlan
+from manage.state.status.reader import read_status
+from manage.state.status.stopped_resources import names_to_explain
 from tests.unit.crmsh.configuration.test_apply import CLUSTER
 from tests.unit.crmsh.shell import run
 

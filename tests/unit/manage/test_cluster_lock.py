@@ -10,9 +10,9 @@ from cib.document import Document
 from crmd import running_drill_record
 from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError
 from crmd.messages import Failed, QueryPrivate, UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
-from manage.actions import rolling_restart_record
-from manage.actions.cluster_lock import RENEW_S, STALE_S, WAIT_S_MAX, ClusterLock
+from manage.procedures import rolling_restart_record
+from manage.procedures.cluster_lock import RENEW_S, STALE_S, WAIT_S_MAX, ClusterLock
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from manage.text_diff import configuration_differences, differences, word_differences
+from manage.configuration.editing.text_diff import configuration_differences, differences, word_differences
 
 BEFORE = """<cib><configuration><crm_config/><nodes/><resources><primitive id="db" class="ocf" provider="heartbeat"
  type="Dummy"><instance_attributes id="db-p"><nvpair id="db-p-password" name="password" value="old"/>

@@ -3,9 +3,9 @@
 import pytest
 
 from cib.schema import validate
-from manage.configuration.conflict_resolution import conflicts_of, rebase
-from manage.configuration.object_sort_order import arrange, keys_of
-from manage.configuration.show import select, text_of
+from manage.configuration.editing.conflict_resolution import conflicts_of, rebase
+from manage.configuration.editing.object_sort_order import arrange, keys_of
+from manage.configuration.editing.show import select, text_of
 from tests.unit.manage.test_merging import changed
 
 

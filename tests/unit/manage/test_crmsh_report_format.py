@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from manage.common.option_parser import FOLLOWED_RELEASE
-from manage.report.crmsh_format import adapt
+from manage.support_report.crmsh_format import adapt
 
 
 @pytest.mark.parametrize("pair", ['id="v" name="dc-version" value="{}"', 'value="{}" name="dc-version" id="v"'])

@@ -3,7 +3,7 @@
 import pytest
 
 from cib.tree.xml import parse_xml
-from manage.configuration.three_way_merge import ConflictingEdits, merge_three_way
+from manage.configuration.editing.three_way_merge import ConflictingEdits, merge_three_way
 
 
 def resource(tag="meta_attributes", **values):

@@ -9,8 +9,8 @@ from heartbeat.messages import unheard
 from ipc.log.record import Note
 from ipc.log.syslog import SystemLog
 from ipc.text.fence_agent_errors import fence_agent_error
-from manage.agents.metadata import parse_metadata
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.verify import verify_cib
+from manage.resources.agents.metadata import parse_metadata
 from pengine.explain.ban_reasons import unmanaged_ancestor
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack

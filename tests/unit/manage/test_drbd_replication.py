@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from host.health.database_replication import replication_findings
-from manage.replication import drbd
-from manage.replication.drbd import DrbdQuery, DrbdState, parse_status, query_drbd
-from manage.replication.promotable_instances import Instance
-from manage.replication.replica_sync_state import Reading, judge_replicas
+from manage.health.node_checks.database_replication import replication_findings
+from manage.resources.replication import drbd
+from manage.resources.replication.drbd import DrbdQuery, DrbdState, parse_status, query_drbd
+from manage.resources.replication.promotable_instances import Instance
+from manage.resources.replication.replica_sync_state import Reading, judge_replicas
 
 PRIMARY = Instance(
     resource="data", agent="drbd", node="n1", host="n1", is_promoted=True, attributes={"master-data": "10000"}

@@ -17,8 +17,8 @@ from manage.drill.live.node_control import RejoinPlan
 from manage.drill.live.preflight import Readiness
 from manage.drill.live.replication_watch import ReplicationWatch
 from manage.drill.live.state_machine import SETTLE_MS, SYNC_MS, Act, DrillStateMachine
-from manage.replication.replica_sync_state import Replica, Sync
-from manage.status.model import FencingState, FencingView
+from manage.resources.replication.replica_sync_state import Replica, Sync
+from manage.state.status.model import FencingState, FencingView
 from pengine.causes.incident_events import Code, Occurrence
 from pengine.explain.availability_types import Service, ServicePart
 from tests.unit.crmd.stack import cib

@@ -3,7 +3,7 @@
 import pytest
 
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 
 EMPTY = b"""<cib validate-with="pacemaker-3.9"><configuration>
 <crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"""

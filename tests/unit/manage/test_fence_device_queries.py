@@ -2,8 +2,8 @@
 
 import pytest
 
-from manage.actions.fence_device_checks import FencingTest, slow_device_warnings
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.fencing.devices.fence_device_checks import FencingTest, slow_device_warnings
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import DEVICE, cib, option
 

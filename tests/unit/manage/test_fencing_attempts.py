@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from manage.status.display_options import ShowOptions
-from manage.status.fencing_attempts import failed_attempts
-from manage.status.fencing_text import fencing_blocks
-from manage.status.health import findings
-from manage.status.health_finding import WRONG
-from manage.status.model import FencingView
-from manage.status.reader import read_status
+from manage.health.findings.health import findings
+from manage.health.findings.health_finding import WRONG
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.fencing_attempts import failed_attempts
+from manage.state.status.fencing_text import fencing_blocks
+from manage.state.status.model import FencingView
+from manage.state.status.reader import read_status
 from stonith.messages import FencingState
 
 CIB = b"""<cib><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"""

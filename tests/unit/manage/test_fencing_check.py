@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from cib.tree.xml import parse_xml
-from manage.agents.metadata import parse_metadata
-from manage.configuration import agents_check
-from manage.configuration.agents_check import check_agents
-from manage.configuration.verify import verify_cib
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.health import FENCED, findings
-from manage.status.health_finding import RISK
-from manage.status.reader import read_status
+from manage.configuration.checks import agents_check
+from manage.configuration.checks.agents_check import check_agents
+from manage.configuration.checks.verify import verify_cib
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.health.findings.health import FENCED, findings
+from manage.health.findings.health_finding import RISK
+from manage.resources.agents.metadata import parse_metadata
+from manage.state.status.reader import read_status
 
 CIB = """<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config>
 <cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="{enabled}"/></cluster_property_set>

@@ -7,8 +7,8 @@ import pytest
 from cib.document import Document
 from cib.operations import perform
 from crmd.recorded.fencer_adapter import devices_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.fencing_limits import about_power_loss, about_power_off_times, setup_advice
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.health.findings.fencing_limits import about_power_loss, about_power_off_times, setup_advice
 from stonith.device import Device
 from stonith.power_off_times import PowerOffTimes, publish_request
 from tests.unit.crmd.stack import cib

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from manage.configuration.predicted_actions import inactive_reasons_of, placement_of
-from manage.status.health import findings
-from manage.status.health_finding import WRONG, Finding
-from manage.status.service_status import read_status_with_services
-from manage.status.stopped_resources import names_to_explain
+from manage.health.findings.health import findings
+from manage.health.findings.health_finding import WRONG, Finding
+from manage.state.command_outcomes.predicted_actions import inactive_reasons_of, placement_of
+from manage.state.status.service_status import read_status_with_services
+from manage.state.status.stopped_resources import names_to_explain
 from tests.transcripts.pengine.clusters import read
 
 OFF = "meta target-role=Stopped"

@@ -3,7 +3,7 @@
 import pytest
 
 from cib.tree.xml import Element, add_element, new_element
-from manage.configuration.three_way_merge import ConflictingEdits, merge_three_way
+from manage.configuration.editing.three_way_merge import ConflictingEdits, merge_three_way
 
 
 def group(words: str) -> Element:

@@ -8,13 +8,13 @@ import pytest
 from msgspec.structs import replace
 
 from ipc.status_notices import OTHER, state_topic
-from manage.configuration.predicted_actions import inactive_reasons_of
-from manage.status.controller_status import ControllerStatus
-from manage.status.health import findings
-from manage.status.health_finding import REMEMBERED_S, WELL, WRONG, Finding
-from manage.status.model import FencingView
-from manage.status.reader import read_status
-from manage.status.stopped_resources import names_to_explain
+from manage.health.findings.health import findings
+from manage.health.findings.health_finding import REMEMBERED_S, WELL, WRONG, Finding
+from manage.state.command_outcomes.predicted_actions import inactive_reasons_of
+from manage.state.status.controller_status import ControllerStatus
+from manage.state.status.model import FencingView
+from manage.state.status.reader import read_status
+from manage.state.status.stopped_resources import names_to_explain
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

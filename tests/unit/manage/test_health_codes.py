@@ -10,11 +10,12 @@ from itertools import groupby
 from pathlib import Path
 from typing import get_args
 
-from host.health import cluster_directories, findings_for_clients
 from ipc.status_notices import CIB_EDIT, OTHER
-from manage.status import merged_findings
-from manage.status.health_check_results import CHECKS
-from manage.status.health_codes import MEANINGS
+from manage.health import findings_for_clients
+from manage.health.findings import merged_findings
+from manage.health.findings.health_check_results import CHECKS
+from manage.health.findings.health_codes import MEANINGS
+from manage.health.node_checks import cluster_directories
 
 ROOT = Path(__file__).parents[3]
 RELEASED = Path(__file__).with_name("released_health_codes.txt")
@@ -116,7 +117,7 @@ def _alert_codes(module: ast.Module) -> Iterator[ast.expr]:
 
 def test_the_catalogue_has_exactly_the_emitted_codes():
     codes = emitted()
-    assert sorted(codes - set(MEANINGS)) == [], "add these codes to manage/status/health_codes.py"
+    assert sorted(codes - set(MEANINGS)) == [], "add these codes to manage/health/findings/health_codes.py"
     assert sorted(set(MEANINGS) - codes) == [], "no check emits these codes"
     assert finding_codes() >= COMPUTED
 

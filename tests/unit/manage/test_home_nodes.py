@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from manage.actions.action_error import ActionError
-from manage.actions.heartbeat_takeover import Share, give_away, held, take_over
-from manage.configuration.working_copy import WorkingCopy
+from manage.common.action_error import ActionError
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.heartbeat_takeover import Share, give_away, held, take_over
 
 
 def cluster(places: dict[str, str], *, standby: str = "", off: str = "") -> WorkingCopy:

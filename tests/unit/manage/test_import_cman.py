@@ -12,11 +12,11 @@ import pytest
 
 from cib.configuration import fencing_devices, fencing_topology
 from cib.tree.xml import to_line
-from manage.configuration.predicted_actions import plan_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers.apply import apply_proposal
 from manage.importers.format_detection import propose
 from manage.importers.proposal import NotImported, Source, format_preview_notes
+from manage.state.command_outcomes.predicted_actions import plan_of
 from tests.manual import block
 from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run

@@ -12,7 +12,7 @@ import pytest
 from cib.configuration import resources
 from cib.document import Document
 from manage.cib_backend import FileBackend
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers import active_nodes, apply
 from manage.importers.format_detection import propose
 from manage.importers.keepalived import notify_scripts

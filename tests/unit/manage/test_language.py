@@ -8,13 +8,13 @@ import pytest
 
 from cib.tree.xml import to_line
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.show import select, text_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.lalr_parser import Parser
-from manage.language.parse import expectation, parse_line
-from manage.language.parser_table_cache import load_tables
-from manage.language.word_splitting import UnbalancedQuote, quote, split_words
-from manage.language.xml_conversion import write
+from manage.configuration.editing.show import select, text_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.lalr_parser import Parser
+from manage.configuration.language.parse import expectation, parse_line
+from manage.configuration.language.parser_table_cache import load_tables
+from manage.configuration.language.word_splitting import UnbalancedQuote, quote, split_words
+from manage.configuration.language.xml_conversion import write
 from tests.unit.crmsh.samples import EMPTY
 
 ROUND_TRIP = (

@@ -22,12 +22,12 @@ OF_THE_CALLER = {
 BUILT_IN = {"print", "input", "exit", "quit"}
 GIVEN_ON = {
     "manage/drill/random_drill.py: os.environ",
-    "manage/agents/agent_process.py: os.environ",
-    "host/backups/creation.py: os.environ",
-    "host/health/network_managers.py: os.environ",
-    "host/install/file_diversions.py: os.environ",
-    "host/joining/remoted_control.py: os.environ",
-    "host/rolling_restart/service.py: os.environ",
+    "manage/resources/agents/agent_process.py: os.environ",
+    "manage/backups/creation.py: os.environ",
+    "manage/health/node_checks/network_managers.py: os.environ",
+    "manage/installation/system/file_diversions.py: os.environ",
+    "manage/nodes/joining/remoted_control.py: os.environ",
+    "manage/nodes/rolling_restart/service.py: os.environ",
 }
 """A program that is started inherits the environment; nothing else of ours reads these."""
 

@@ -16,13 +16,13 @@ from crmd.dc.abandoned_drills import DrillObservation, DrillWatch, Undo
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import ABILITIES
 from crmd.running_drill_record import RETURN_MS, SILENCE_MS, DrillMark
-from manage.actions.fence_device_checks import FencingTest
 from manage.drill.forecast_inputs import Evidence
 from manage.drill.live import client_probes, report
 from manage.drill.live.node_control import RejoinPlan
 from manage.drill.live.preflight import is_recent, readiness, unsupported
 from manage.drill.live.state_machine import PATIENCE_MS, SETTLE_MS, Act, DrillStateMachine, Observation
 from manage.drill.quorum import Votes
+from manage.fencing.devices.fence_device_checks import FencingTest
 from pengine.explain.availability_types import Service, ServicePart
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import cib, dummy, running_cluster

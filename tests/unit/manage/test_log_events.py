@@ -13,13 +13,13 @@ from crmd.request_origin import Requester
 from crmd.serving.audit import RequestSummary, ended
 from ipc.exit_codes import NO_PERMISSION
 from ipc.log.record import Note, render
-from manage.history.log_entry import LogEntry, read_entry
-from manage.history.log_file_handle import StoredFile, stored_file_at
-from manage.history.log_files import with_rotated
-from manage.history.newest_log_entries import read_window
-from manage.history.timeline import Happening, merge_timelines
-from manage.history.timeline_builder import build_timeline
-from manage.history.transition_summary import TransitionActions
+from manage.state.history.log_entry import LogEntry, read_entry
+from manage.state.history.log_file_handle import StoredFile, stored_file_at
+from manage.state.history.log_files import with_rotated
+from manage.state.history.newest_log_entries import read_window
+from manage.state.history.timeline import Happening, merge_timelines
+from manage.state.history.timeline_builder import build_timeline
+from manage.state.history.transition_summary import TransitionActions
 from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN
 

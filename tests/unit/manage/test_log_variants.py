@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 import pytest
 
 from ipc.tool_error import Failure
-from manage.history.log_file_handle import stored_file_at
-from manage.history.log_files import entries_between
-from manage.history.newest_log_entries import last_written, read_window
+from manage.state.history.log_file_handle import stored_file_at
+from manage.state.history.log_files import entries_between
+from manage.state.history.newest_log_entries import last_written, read_window
 
 START, COUNT = 1_700_000_000, 4000
 LINES = [

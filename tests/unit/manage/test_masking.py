@@ -10,11 +10,11 @@ import pytest
 from cib.catalogue.option_definition import Setting
 from console.drafts.form_fields import field_of
 from ipc.access.secret_masking import MASK, PATTERNS, shown, with_secrets_of
-from manage.configuration.as_json import json_of
-from manage.configuration.show import text_of, xml_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.report.secret_masking import Masking
-from manage.text_diff import configuration_text
+from manage.configuration.editing.as_json import json_of
+from manage.configuration.editing.show import text_of, xml_of
+from manage.configuration.editing.text_diff import configuration_text
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.support_report.secret_masking import Masking
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -22,13 +22,13 @@ from crmsh.shell.editor_temp_files import save_masked
 from crmsh.shell.prompt_loop import has_secret
 from ipc.access.secret_masking import MASK, PATTERNS, masked_text, shown
 from ipc.log.record import Note
-from manage.actions.undo import changed_secrets, with_current_secrets
-from manage.configuration.as_json import json_of
-from manage.configuration.saved_changes import ChangeStore
-from manage.configuration.show import text_of, xml_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.report.secret_masking import Masking
-from manage.text_diff import exact_differences
+from manage.configuration.editing.as_json import json_of
+from manage.configuration.editing.saved_changes import ChangeStore
+from manage.configuration.editing.show import text_of, xml_of
+from manage.configuration.editing.text_diff import exact_differences
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.versions.undo import changed_secrets, with_current_secrets
+from manage.support_report.secret_masking import Masking
 from tests.unit.crmsh.past import BEGAN, PastNode
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from lxml import etree
 
-from host.health.findings_for_clients import published
 from manage.common.suggested_fix import advise
-from manage.status.health_finding import RISK, WRONG, Finding
-from manage.status.merged_findings import merge_equal
+from manage.health.findings.health_finding import RISK, WRONG, Finding
+from manage.health.findings.merged_findings import merge_equal
+from manage.health.findings_for_clients import published
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmsh.shell import run
 

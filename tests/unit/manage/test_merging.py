@@ -7,11 +7,11 @@ import pytest
 from cib.document import Document
 from cib.schema import validate
 from cib.tree.xml import to_line
-from manage.configuration.load_objects import replace_objects
-from manage.configuration.merge_documents import merged
-from manage.configuration.show import select, text_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
+from manage.configuration.editing.load_objects import replace_objects
+from manage.configuration.editing.merge_documents import merged
+from manage.configuration.editing.show import select, text_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
 from tests.unit.crmsh.samples import EMPTY
 
 BEGINNING = (

@@ -3,7 +3,7 @@
 import pytest
 from lxml import etree
 
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.verify import verify_cib
 from tests.transcripts.pengine.clusters import build
 
 VM = "primitive vm ocf:heartbeat:Dummy"

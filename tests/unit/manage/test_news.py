@@ -6,8 +6,8 @@ import pytest
 
 from cib.document import Document
 from cib.patchset import diff
-from manage.status.cib_patch_events import News
-from manage.status.recent_events import LASTS_S, RecentEvents
+from manage.state.status.cib_patch_events import News
+from manage.state.status.recent_events import LASTS_S, RecentEvents
 from tests.unit.console.clusters import SICK, WELL
 
 WEB = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'

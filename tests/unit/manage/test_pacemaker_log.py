@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from manage.history.log_entry import read_entry
-from manage.history.timeline_builder import build_timeline
+from manage.state.history.log_entry import read_entry
+from manage.state.history.timeline_builder import build_timeline
 
 FAILED = "Result of start operation for web on n2: error (no disk) | graph action confirmed"
 

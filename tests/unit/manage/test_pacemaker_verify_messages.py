@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from manage.configuration.pacemaker_verify_messages import classic_lines
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.pacemaker_verify_messages import classic_lines
+from manage.configuration.checks.verify import verify_cib
 
 CIB = b"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config/><nodes/><resources><clone id="c">

@@ -4,7 +4,7 @@ import gzip
 import io
 import tarfile
 
-from manage.history.log_locations import unpack
+from manage.state.history.log_locations import unpack
 
 
 def test_extra_gzip_header_field_is_skipped(tmp_path):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import datetime
 
-from manage.actions.restart_with_ban import PAUSE, end_pause, pause
-from manage.configuration.predicted_actions import actions_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.restart_with_ban import PAUSE, end_pause, pause
+from manage.state.command_outcomes.predicted_actions import actions_of
 from tests.unit.console.clusters import WELL
 
 

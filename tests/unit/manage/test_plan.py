@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from manage.configuration.predicted_actions import plan_of
-from manage.status.reader import read_status
+from manage.state.command_outcomes.predicted_actions import plan_of
+from manage.state.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES
 
 

@@ -5,11 +5,11 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from crmd.remote_messages import Inspected
-from host.health.database_replication import replication_findings
-from manage.replication.postgresql import PostgresQuery, PostgresState, last_receiver_error, query_postgresql
-from manage.replication.promotable_instances import POSTGRESQL_AGENTS, Instance
-from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
-from manage.replication.state_collection import discard_during_switchover
+from manage.health.node_checks.database_replication import replication_findings
+from manage.resources.replication.postgresql import PostgresQuery, PostgresState, last_receiver_error, query_postgresql
+from manage.resources.replication.promotable_instances import POSTGRESQL_AGENTS, Instance
+from manage.resources.replication.replica_sync_state import Reading, Sync, judge_replicas
+from manage.resources.replication.state_collection import discard_during_switchover
 from tests.unit.manage.test_replication import INSPECT, cib, said
 
 END = 1 << 30

@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from crmd.client import ClientError
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.wizards import postgresql_checks, preflight
 from manage.wizards.arguments import fill
 from manage.wizards.definition import load

@@ -6,16 +6,16 @@ import pytest
 
 from bench.generated import cluster
 from cib.tree.xml import Element, parse_xml
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.text_diff import configuration_differences, configuration_text, differences
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
 from manage.drill.change_forecast import new_risks
 from manage.drill.failover_inputs import can_affect_failover
 from manage.drill.forecast_inputs import Evidence
-from manage.effects.prediction import PredictedEffects
-from manage.effects.preview_lines import preview_lines
-from manage.language.parse import parse_line
-from manage.simulation import cluster_plan
-from manage.simulation.cluster_plan import ClusterPlan
-from manage.text_diff import configuration_differences, configuration_text, differences
+from manage.state.command_outcomes.prediction import PredictedEffects
+from manage.state.command_outcomes.preview_lines import preview_lines
+from manage.state.simulation import cluster_plan
+from manage.state.simulation.cluster_plan import ClusterPlan
 
 SITE = (
     "property stonith-enabled=true",

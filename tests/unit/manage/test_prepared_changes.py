@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from ipc.tool_error import Failure
-from manage.change.operation import make_change
 from manage.cib_backend import FileBackend
-from manage.configuration.shadow_commit import plan_replacement
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.operation import make_change
+from manage.configuration.editing.shadow_commit import plan_replacement
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers import apply, procedure
 from manage.importers.proposal import NodeFile, Requirement, Source
 from manage.wizards.arguments import WizardError

@@ -6,7 +6,7 @@ import pytest
 
 from cib.tree.xml import to_line
 from manage.common.crm_syntax_errors import LanguageError
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 
 REFUSED = (

@@ -14,20 +14,20 @@ from cib.document import Document
 from crmd.client import ClientError
 from crmd.daemon.health_inspection_runner import Inspector
 from crmd.remote_messages import Inspected
-from host.health.database_replication import about_replication, replication_findings
 from lab.namespaces.waiting import wait_for
-from manage.replication.promotable_instances import Instance
-from manage.replication.redis import RedisState
-from manage.replication.replica_sync_state import Reading, Sync, judge_replicas
-from manage.replication.state_collection import query_instances
-from manage.status.conditions import cluster_of
-from manage.status.reader import read_status
+from manage.health.node_checks.database_replication import about_replication, replication_findings
+from manage.resources.replication.promotable_instances import Instance
+from manage.resources.replication.redis import RedisState
+from manage.resources.replication.replica_sync_state import Reading, Sync, judge_replicas
+from manage.resources.replication.state_collection import query_instances
+from manage.state.status.conditions import cluster_of
+from manage.state.status.reader import read_status
 
 PRIMARY = RedisState("master", history="one", offset=100)
 FOLLOWING = replace(PRIMARY, role="slave", is_linked=True)
 FIRST = Instance(resource="db", agent="redis", node="b-0", host="n1", container="b-podman-0", is_promoted=True)
 SECOND = replace(FIRST, node="b-1", host="n2", is_promoted=False, attributes={"master-db": "1"})
-INSPECT = "manage.replication.state_collection.inspect_node"
+INSPECT = "manage.resources.replication.state_collection.inspect_node"
 
 
 def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: str = "") -> bytes:

@@ -9,10 +9,10 @@ import pytest
 
 from crmd.client import ClientError
 from ipc import exit_codes
-from manage.actions.action_error import ActionError
-from manage.actions.resource_restart import RestartProgress, RestartStep, restart
 from manage.cib_backend import FileBackend
+from manage.common.action_error import ActionError
 from manage.common.suggested_fix import Remedy, remedy
+from manage.resources.operations.resource_restart import RestartProgress, RestartStep, restart
 from tests.unit.crmsh.samples import TWO_NODES
 
 MAINTENANCE = '<nvpair id="m" name="maintenance-mode" value="true"/>'

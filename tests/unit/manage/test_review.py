@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from manage.change.review import Review
-from manage.configuration.precommit_checks import problems
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.review import Review
+from manage.configuration.checks.precommit_checks import problems
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.manage.test_restarting import Cluster
 

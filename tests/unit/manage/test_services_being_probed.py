@@ -1,6 +1,6 @@
 """After maintenance mode, a service that waits for its probes is not reported as down."""
 
-from manage.status.service_status import read_status_with_services
+from manage.state.status.service_status import read_status_with_services
 from tests.unit.crmsh.staged import cluster_with, crm
 
 

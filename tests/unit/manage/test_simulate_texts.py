@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from manage.simulation.text_output import status_lines
-from manage.status.reader import simulation_status
+from manage.state.simulation.text_output import status_lines
+from manage.state.status.reader import simulation_status
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from cib.tree.xml import Element
 from cib.values.parameter_digests import operation_digest
-from manage.simulation.status_updates import write_changes
+from manage.state.simulation.status_updates import write_changes
 from pengine.document.cluster_state import ClusterState, HistoryEntry
 from pengine.scheduler import decide
 from pengine.simulation.events import PseudoActionDone, ResourceActionDone, ResultOverridden

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from ipc.tool_error import Failure
-from manage.simulation.placement_explanation import explain
+from manage.state.simulation.placement_explanation import explain
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph

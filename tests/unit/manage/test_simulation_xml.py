@@ -9,12 +9,12 @@ import pytest
 
 from cib.document import Document
 from manage.common.xml_result import XmlTag
-from manage.simulation.attributes_and_failures import Details
-from manage.simulation.transition_summary import summarize
-from manage.simulation.xml_output import XmlWriter
-from manage.status.display_options import ShowOptions
-from manage.status.reader import status_of
-from manage.status.text import render_text
+from manage.state.simulation.attributes_and_failures import Details
+from manage.state.simulation.transition_summary import summarize
+from manage.state.simulation.xml_output import XmlWriter
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.reader import status_of
+from manage.state.status.text import render_text
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
 from pengine.transition.graph_builder import build_graph

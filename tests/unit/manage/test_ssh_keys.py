@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from ipc.tool_error import Failure
-from manage.actions import ssh_keys
-from manage.actions.run_on_nodes import NodeResult, run_process
+from manage.nodes.remote_execution import ssh_keys
+from manage.nodes.remote_execution.run_on_nodes import NodeResult, run_process
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")]
 

@@ -5,7 +5,7 @@ import pytest
 from crmd.messages import FilesChanged
 from heartbeat.config.ha_cf_editing import with_times
 from heartbeat.file_changes import MeasuredDay, SetTimes, TimesNow
-from manage.actions.heartbeat_timing import keepalive_for, missing_ms, propose, set_times
+from manage.stack.native.heartbeat_timing import keepalive_for, missing_ms, propose, set_times
 
 
 def node(*days, keepalive_ms=500, deadtime_ms=3000):

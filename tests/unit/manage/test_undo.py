@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ipc.access.secret_masking import MASK
-from manage.actions.undo import changed_secrets, conflicting_names, undo_conflicts, with_current_secrets
+from manage.configuration.versions.undo import changed_secrets, conflicting_names, undo_conflicts, with_current_secrets
 from tests.unit.crmsh.samples import TWO_NODES
 
 BETA = '<node id="beta" uname="beta"/>'

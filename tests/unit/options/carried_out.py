@@ -23,13 +23,13 @@ from crmd.daemon.scheduler_input_writer import InputWriter
 from crmd.events import ClientAsked, FromHeartbeat
 from crmd.messages import ApplyCib, Fence
 from heartbeat.messages import SelfReset, SelfResets
-from host.health.failover.local_checks import check_local_node
-from host.health.failover.node_facts import Scope
 from lab.simulator.nodes.agents import AgentFault
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit, OperationStatus
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.conditions import cluster_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.health.failover_readiness.local_checks import check_local_node
+from manage.health.failover_readiness.node_facts import Scope
+from manage.state.status.conditions import cluster_of
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmd.monitoring.test_health_monitor import Dc as HealthDc
 from tests.unit.crmd.stack import cib as stack_cib

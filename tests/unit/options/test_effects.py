@@ -8,7 +8,7 @@ from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RES
 from crmsh.help.options import option_page
 from crmsh.tools import crm_resource
 from docs.make_options import PAGE
-from manage.configuration.option_listing import options_text
+from manage.configuration.editing.option_listing import options_text
 from tests.unit.options.carried_out import CARRIED_OUT
 from tests.unit.options.decided import DECIDED
 

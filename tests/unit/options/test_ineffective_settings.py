@@ -11,8 +11,8 @@ from cib.catalogue.setting_names import ALERT_NAMES, META_NAMES, OPERATION_NAMES
 from cib.typed_views.empty_cib import empty_document
 from crmd.alerts.events import OWN_KINDS
 from crmsh.tools import crm_verify
-from manage.configuration.verify import verify
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.verify import verify
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmsh.shell import run
 
 ROOT = Path(__file__).parents[3]

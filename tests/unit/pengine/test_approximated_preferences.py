@@ -5,7 +5,7 @@ from itertools import combinations, permutations
 import pytest
 
 from cib.document import Document
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.simulation.cluster_plan import ClusterPlan
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from tests.transcripts.pengine.clusters import NOW, build

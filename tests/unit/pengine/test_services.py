@@ -2,7 +2,7 @@
 
 import pytest
 
-from manage.status.service_text import summary
+from manage.state.status.service_text import summary
 from pengine.explain.service_availability import services
 from pengine.scheduler import schedule
 from pengine.status.cluster import read_cluster

@@ -3,10 +3,10 @@
 import pytest
 from lxml import etree
 
-from manage.simulation.inactive_resources import explain_inactive
-from manage.simulation.placement_explanation import explain
-from manage.status.health import findings
-from manage.status.service_status import read_status_with_services
+from manage.health.findings.health import findings
+from manage.state.simulation.inactive_resources import explain_inactive
+from manage.state.simulation.placement_explanation import explain
+from manage.state.status.service_status import read_status_with_services
 from pengine import scheduler
 from pengine.incremental_scheduler import IncrementalScheduler
 from pengine.unpack import unpack_element

@@ -15,7 +15,7 @@ from crmd.remote_messages import Here, Knock, Owned, ToolBytes, Trust
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
 from ipc.transport import unix_sockets
-from manage.actions.remote_node_certificates import issue_for, provide_authority
+from manage.access.remote_node_certificates import issue_for, provide_authority
 from remoted import cli_request_relay, tls_listener
 from remoted.trusted_ca_certificates import change_trust
 

@@ -8,7 +8,7 @@ from crmd.remote_access.credential_files import CA, CA_KEY
 from crmd.remote_access.remote_node_certificates import DIRECTORY, MEMBER
 from crmd.remote_messages import Knock
 from ipc.log.rate_limit import RateLimitedLog
-from manage import certificates
+from manage.access import certificates
 from tests.unit.remoted.test_links import begun, machine, run
 
 

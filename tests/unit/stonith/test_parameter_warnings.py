@@ -2,7 +2,7 @@
 
 import pytest
 
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.verify import verify_cib
 from stonith.agent_metadata import parse_metadata
 from stonith.device import Device
 from stonith.fencing_plan import alternatives

@@ -6,7 +6,7 @@ from cib.property_requests import set_property
 from cib.requests import Request
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Failed, Fence
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import two
 
 LISTS = b"""<acls>

@@ -5,7 +5,7 @@ import pytest
 from cib.configuration import node_id
 from cib.typed_views.transient_node_attributes import transient_values
 from crmd.messages import Done, UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import three
 
 

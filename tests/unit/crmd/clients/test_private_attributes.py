@@ -12,7 +12,7 @@ from crmd.events import ClientAsked
 from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, DELETED_MAX, PrivateAttributes, limit_error
 from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute
 from ipc import exit_codes
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import attributes_of, cib, dummy, option, running_cluster, three
 
 NUMBERS = itertools.count(1)

@@ -29,7 +29,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.log_file import LogFile
 from ipc.log.record import Note
 from lab.namespaces.waiting import wait_for
-from manage.certificates import fingerprint, issue, make_ca
+from manage.access.certificates import fingerprint, issue, make_ca
 from tests.unit.crmd.clients.test_client_api import Node, node
 
 __all__ = ["node"]

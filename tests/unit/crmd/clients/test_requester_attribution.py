@@ -4,7 +4,7 @@ import pytest
 
 from crmd.events import ClientAsked
 from crmd.messages import CleanupResource, ClientRequest, Fence, FenceHistory, FenceRecords
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import three
 
 ANNA = "stonith_admin.1234 (anna on {})"

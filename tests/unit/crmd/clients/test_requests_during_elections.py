@@ -7,7 +7,7 @@ from crmd.messages import ChangeFiles, CheckFencing, FilesChanged, InspectNode, 
 from crmd.serving.requests import ELECTION_WAIT_MS
 from heartbeat.file_changes import AddNode, ReloadResult
 from ipc import exit_codes
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib
 
 NODES = ("n1", "n2", "n3")

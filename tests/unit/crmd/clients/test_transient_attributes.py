@@ -5,7 +5,7 @@ import pytest
 from cib.configuration import node_id
 from cib.requests import Request
 from crmd.messages import ApplyCib, Done, Failed, UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, running_cluster
 
 FOREIGN = (

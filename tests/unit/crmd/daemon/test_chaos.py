@@ -11,7 +11,7 @@ import pytest
 from cib.property_requests import set_property
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from heartbeat.messages import Member, Quorum
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, group
 
 RESOURCES = ("a", "b", "c", "d", "e", "f", "i")

@@ -20,7 +20,7 @@ from crmd.messages import (
 )
 from heartbeat.messages import NodesEmptying, Quorum, QuorumChanged, Transmit
 from ipc.status_notices import state_topic
-from lab.simulator.scripted_cluster import SETTINGS, Stage
+from tests.drivers.simulator.scripted_cluster import SETTINGS, Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, everything_runs_once, running_cluster, three, two
 
 

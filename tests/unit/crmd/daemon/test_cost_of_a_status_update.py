@@ -18,7 +18,7 @@ from crmd.controller import Controller
 from crmd.events import Effect, Event
 from crmd.messages import ApplyCib, CibApplied, Done, UpdateAttribute
 from ipc.time_units import Milliseconds
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 
 FEW, MANY = 10, 300

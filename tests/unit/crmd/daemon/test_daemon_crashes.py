@@ -12,8 +12,8 @@ from crmd.states import State
 from heartbeat.messages import ClusterSettings
 from ipc.time_units import Milliseconds
 from ipc.timers import TimerFired
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import (
     STACK,
     attributes_of,

@@ -2,7 +2,7 @@
 
 from cib.requests import Request
 from crmd.messages import ApplyCib, Fence, FenceHistory, FenceRecords
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import three
 
 CORRECTED = (

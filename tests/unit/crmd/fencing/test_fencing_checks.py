@@ -6,7 +6,7 @@ import pytest
 
 from crmd.events import ClientAsked
 from crmd.messages import CheckFencing, ClientReply, ClientRequest, Failed, Fence, FencingChecked
-from lab.simulator.scripted_cluster import DEVICE, Stage
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 from tests.unit.crmd.stack import two
 
 

@@ -3,9 +3,9 @@
 from cib.requests import Request
 from crmd.messages import ApplyCib, CibApplied
 from crmd.recorded.fencer_adapter import devices_of
-from lab.simulator.scripted_cluster import Stage
 from stonith.events import PowerOffMeasured
 from stonith.power_off_times import power_off_ms, published_times
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import option, three, two
 
 

@@ -5,7 +5,7 @@ import pytest
 from cib.property_requests import set_property
 from cib.typed_views.status_view import node_states
 from crmd.messages import ApplyCib, Done, Fence, FenceHistory, UpdateAttribute
-from lab.simulator.scripted_cluster import DEVICE, Stage
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 from tests.unit.crmd.stack import STACK, cib, everything_runs_once, running_cluster, three, two
 
 

@@ -2,7 +2,7 @@
 
 from cib.requests import Request
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, everything_runs_once, running_cluster
 
 OFF, ON = (f'name="stonith-enabled" value="{value}"' for value in ("false", "true"))

@@ -9,7 +9,7 @@ from crmd.member.membership import KnownMembership
 from crmd.messages import ApplyCib
 from heartbeat.messages import Member, Quorum, SelfReset, SelfResets, View, ViewInstalled
 from ipc.time_units import Milliseconds
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, everything_runs_once, option
 
 WATCHDOG_MS = 3000

@@ -6,8 +6,8 @@ from cib.values.version import CibVersion
 from crmd.dc.node_quarantine import waits_for_quorum
 from crmd.peer_messages import JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import ResourceTable
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 
 PENDING = NodeRow("n5", 1, 1, expected_member=False, pending=True)

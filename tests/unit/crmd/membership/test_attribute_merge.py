@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from crmd.member import attribute_changes
 from crmd.messages import CleanupResource, UpdateAttribute
 from crmd.peer_messages import JoinAck, JoinRequest, decode, encode
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.simulation import remote_stage
 from tests.unit.crmd.clients.test_private_attributes import NUMBERS, answer, everywhere, put, seen
 from tests.unit.crmd.stack import attributes_of, cib, dummy, option, running_cluster

@@ -5,7 +5,7 @@ import pytest
 from cib.configuration import cluster_options, quorum_policy
 from cib.document import Document
 from lab.simulator.fence_devices import METADATA
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.membership.test_admission import joins
 from tests.unit.crmd.stack import cib, dummy, option, running_cluster
 

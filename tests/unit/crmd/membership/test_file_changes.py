@@ -14,8 +14,8 @@ from heartbeat.config.authkeys_editing import CannotChange
 from heartbeat.crypto.key_wrapping import BadBox, WrappingKeyPair
 from heartbeat.daemon.reload import changed_keys
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, ReloadResult, SealWith, TakeFiles
-from lab.simulator.scripted_cluster import Stage
-from manage.actions.key_rotation import rotate_key
+from manage.stack.native.key_rotation import rotate_key
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib
 
 OLD = b"auth 1\n1 sha1 old\n"

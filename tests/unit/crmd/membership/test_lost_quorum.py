@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.messages import Quorum
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, option, running_cluster, three, two
 
 FENCE = option("no-quorum-policy", "fence")

@@ -7,9 +7,9 @@ from cib.property_requests import add_node
 from cib.requests import Request
 from crmd.messages import ApplyCib, Done, UpdateAttribute
 from crmd.recorded.node_ids import NodeNumbers
-from lab.simulator.scripted_cluster import Stage
-from manage.actions.nodes import add_node as enter_node
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.nodes.attributes_and_standby import add_node as enter_node
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, running_cluster
 
 

@@ -8,7 +8,7 @@ from crmd.messages import CibContent, Failed, QueryNode
 from crmd.outbox import SendToMembers, take
 from heartbeat.messages import Member, View
 from ipc.time_units import Milliseconds
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.clients.test_acls_in_cluster import answer, cluster
 from tests.unit.crmd.clients.test_clients import Tools
 from tests.unit.crmd.stack import two

@@ -1,7 +1,7 @@
 """A controller sends the capabilities and flags without which release 1.2 would treat it as an older release."""
 
 from crmd.peer_messages import DcStatus, JoinAck, JoinRequest, Offer, decode
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib
 
 CAPABILITIES = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cib.property_requests import set_property
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, option
 
 

@@ -4,7 +4,7 @@ from cib.property_requests import set_node_attribute, set_property
 from cib.values.other_manager_attribute import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
 from crmd.messages import ApplyCib
 from crmd.recorded.other_cluster_manager import passive_notice, probes_only
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.membership.test_left_running import action, graph, left_in
 from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 

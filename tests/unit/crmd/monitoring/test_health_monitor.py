@@ -15,9 +15,9 @@ from crmd.daemon.health_monitor import BUSY_MAX_S, DEMAND_S, PAUSE_MIN_S, UNATTE
 from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthRun
 from crmd.incidents.last_drill_result import LAST_DRILL
 from crmd.messages import ClusterState
-from host.health.findings_for_clients import problem_of, published
-from manage.status.background_health_results import decode_report, findings_in, not_run
-from manage.status.health_finding import RISK, WELL, WRONG, Finding
+from manage.health.findings.background_health_results import decode_report, findings_in, not_run
+from manage.health.findings.health_finding import RISK, WELL, WRONG, Finding
+from manage.health.findings_for_clients import problem_of, published
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.pengine.test_successive import document as cib_of
 

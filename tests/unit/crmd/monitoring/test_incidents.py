@@ -26,10 +26,10 @@ from crmd.incidents.records import Incident, Outage, Step, merged
 from crmd.incidents.storage import IncidentFiles
 from crmd.running_drill_record import DrillMark
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
-from lab.soak.runner import compare
-from manage.history.incidents import Incidents, availability, describe_incident, format_bounds, timeline_lines
+from manage.state.history.incidents import Incidents, availability, describe_incident, format_bounds, timeline_lines
 from pengine.causes.incident_events import Code, Occurrence, Result
 from pengine.explain.availability_types import Service, ServicePart
+from tests.drivers.soak.runner import compare
 from tests.unit.crmd.monitoring.test_alerts import document
 
 

@@ -1,8 +1,8 @@
 """Service status during recovery. A service that runs nowhere is never reported as healthy."""
 
 from crmd.messages import UpdateAttribute
-from manage.status.health import ALL_RUN, findings
-from manage.status.service_status import read_status_with_services
+from manage.health.findings.health import ALL_RUN, findings
+from manage.state.status.service_status import read_status_with_services
 from tests.unit.crmd.stack import three
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from cib.requests import Request
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib
 
 

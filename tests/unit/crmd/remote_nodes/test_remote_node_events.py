@@ -9,7 +9,7 @@ from crmd.events import CibPatched, CibReplaced, ExecutorGone, FromExecutor, Fro
 from crmd.incidents.input_events import FactCollector, NodeJoined, NodeLost
 from crmd.peer_messages import Results
 from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled
-from manage.history.incidents import describe_incident
+from manage.state.history.incidents import describe_incident
 from tests.unit.crmd.monitoring.test_alerts import finished
 from tests.unit.crmd.monitoring.test_incidents import done, fenced, look, mail, watching
 from tests.unit.crmsh.remote_samples import ABSENT, CONNECTED, LOST, cluster

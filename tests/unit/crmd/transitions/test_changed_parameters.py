@@ -9,8 +9,8 @@ from cib.property_requests import set_property
 from cib.requests import Request
 from cib.values.parameter_digests import digest_parameters
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, AgentTraits, Finished, Operation, OperationStatus
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.pacemaker import PEER, needs_peer
 from tests.unit.crmd.daemon.test_cib_view import Held
 from tests.unit.crmd.stack import cib

@@ -9,7 +9,7 @@ from cib.requests import Request
 from cib.typed_views.claims import SAVED_SET, claims
 from crmd.dc.claim_upkeep import ClaimUpkeep
 from crmd.messages import ApplyCib, CleanupResource, ConfirmFenced
-from manage.status.queries import active_among, active_nodes
+from manage.state.status.queries import active_among, active_nodes
 from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 
 NODES = ("n1", "n2", "n3")

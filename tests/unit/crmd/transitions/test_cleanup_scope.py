@@ -4,8 +4,8 @@ import pytest
 
 from cib.status import is_recorded_failure
 from crmd.messages import CleanupResource
-from manage.actions.failure_cleanup import clean_up_failures
 from manage.cib_backend import FileBackend
+from manage.resources.operations.failure_cleanup import clean_up_failures
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 

@@ -8,8 +8,8 @@ from cib.requests import Request
 from crmd.messages import ApplyCib
 from crmd.recorded.cib_view import CibView
 from lab.simulator.nodes.controller import BOOT_OFFSET_MS
-from manage.configuration.properties import property_value
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.properties import property_value
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmd.fencing.test_watchdog_fencing import WATCHDOG_MS, promise, relying
 from tests.unit.crmd.stack import everything_runs_once, option, three
 

@@ -5,7 +5,7 @@ from cib.typed_views.status_view import node_states, resource_history
 from crmd.messages import UpdateAttribute
 from crmd.peer_messages import NO_TERM, FencerEnvelope, ForwardAnswer, JoinRequest, Offer, Order, Term, decode, encode
 from heartbeat.messages import Transmit
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, running_cluster, three
 
 

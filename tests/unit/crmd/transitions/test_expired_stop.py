@@ -2,8 +2,8 @@
 
 from cib.requests import Request
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
-from manage.actions.failure_cleanup import clean_up_failures
 from manage.cib_backend import FileBackend
+from manage.resources.operations.failure_cleanup import clean_up_failures
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 
 

@@ -17,8 +17,8 @@ from crmd.recorded.cib_view import CibView
 from lab.simulator.nodes.agents import AgentFault
 from lab.simulator.nodes.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceState, ResourceTable
-from manage.actions.wait_idle import plans_of
-from manage.status.reader import read_status
+from manage.procedures.wait_idle import plans_of
+from manage.state.status.reader import read_status
 from pengine import worker
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 from tests.unit.crmd.without_remotes import no_routes

@@ -7,7 +7,7 @@ from cib.property_requests import set_property
 from crmd.events import FromHeartbeat
 from crmd.messages import ApplyCib, UpdateAttribute
 from heartbeat.messages import NodesEmptying
-from lab.simulator.scripted_cluster import SETTINGS, Stage
+from tests.drivers.simulator.scripted_cluster import SETTINGS, Stage
 from tests.unit.crmd.stack import cib, dummy, option
 
 DEADTIME_MS = SETTINGS.deadtime_ms

@@ -7,8 +7,8 @@ import pytest
 from cib.typed_views.status_view import node_history, recorded_agent
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from crmd.recorded.resource_cleanup import clear_last_failure
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.daemon.test_cib_view import held, result
 from tests.unit.crmd.stack import cib, dummy
 from tests.unit.crmd.transitions.test_changed_parameters import VALUES, change, primitive

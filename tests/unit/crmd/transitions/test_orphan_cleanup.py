@@ -10,8 +10,8 @@ from cib.typed_views.claims import claims
 from cib.typed_views.status_view import node_history
 from crmd.messages import ApplyCib, CleanupResource, Done
 from crmd.recorded.resource_cleanup import clear_last_failure
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.daemon.test_cib_view import held, result
 from tests.unit.crmd.stack import cib, dummy, group
 

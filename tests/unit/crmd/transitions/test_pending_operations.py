@@ -5,8 +5,8 @@ import pytest
 from cib.configuration import node_id
 from cib.typed_views.status_view import HistoryEntryView, resource_history
 from crmd.messages import UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OperationStatus
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, two
 
 SLOW_MS = 5000

@@ -5,7 +5,7 @@ import pytest
 from cib.property_requests import set_property
 from crmd.messages import CleanupResource
 from lab.simulator.checks.resources import ResourceWatch
-from manage.status.queries import active_nodes
+from manage.state.status.queries import active_nodes
 from tests.unit.crmd.stack import cib, dummy, group, running_cluster
 from tests.unit.crmd.transitions.test_claim_ledger import NODES, ask, change, claimed, delete, document, maintenance
 

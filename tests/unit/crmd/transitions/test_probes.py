@@ -5,7 +5,7 @@ import pytest
 from cib.property_requests import set_property
 from cib.requests import Request
 from crmd.messages import ApplyCib
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three
 
 STICKY = '<meta_attributes id="m"><nvpair id="s" name="resource-stickiness" value="100"/></meta_attributes>'

@@ -5,10 +5,10 @@ import pytest
 from cib.configuration import node_id
 from cib.typed_views.status_view import shutdown_locks
 from crmd.messages import CleanupResource, ConfirmFenced
-from lab.simulator.scripted_cluster import DEVICE, Stage
-from manage.status.display_options import ShowOptions
-from manage.status.reader import status_of
-from manage.status.text import render_text
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.reader import status_of
+from manage.state.status.text import render_text
+from tests.drivers.simulator.scripted_cluster import DEVICE, Stage
 from tests.transcripts.pengine.test_transcripts import play
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
 

@@ -4,7 +4,7 @@ import pytest
 
 from cib.property_requests import set_property
 from crmd.messages import ApplyCib, UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, group
 
 SLOW_MS = 30_000

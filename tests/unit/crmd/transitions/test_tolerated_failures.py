@@ -3,9 +3,9 @@
 import pytest
 
 from cib.checking.failure_tolerance import check_failure_tolerance
-from manage.status.health import findings
-from manage.status.health_finding import REMEMBERED_S
-from manage.status.service_status import read_status_with_services
+from manage.health.findings.health import findings
+from manage.health.findings.health_finding import REMEMBERED_S
+from manage.state.status.service_status import read_status_with_services
 from tests.transcripts.pengine.clusters import read
 from tests.unit.options.carried_out import AGENT, ON_N3, UNFENCED, A, Watched
 

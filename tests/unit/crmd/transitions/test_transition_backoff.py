@@ -2,8 +2,8 @@
 
 from crmd.dc.transition_backoff import FREE_IN_VAIN
 from crmd.messages import UpdateAttribute
-from lab.simulator.scripted_cluster import Stage
 from lrmd.messages import OcfExit
+from tests.drivers.simulator.scripted_cluster import Stage
 from tests.unit.crmd.stack import cib, dummy, everything_runs_once, option, running_cluster, three, two
 
 

@@ -18,23 +18,23 @@ from crmsh.levels.framework.confirmations import require_live_cib
 from crmsh.shell.dry_run_report import take_report
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Ucast
-from host.adoption import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
-from host.adoption.config_conversion import options_of, our_authkeys, our_cib, our_ha_cf
-from host.adoption.corosync_conf import read_corosync_conf
-from host.adoption.from_pacemaker import configuration_for_pacemaker
-from host.adoption.pacemaker_procedure import summarize
-from host.adoption.preflight import Sbd, deleted_remote_objections, objections
-from host.joining.config_file_transfer import FROM_PACEMAKER
-from host.joining.messages import File, Interface
 from ipc.access.secret_files import read_secret
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
 from lrmd.systemd import drop_in
-from manage.actions.procedure import ProcedureError
 from manage.cib_backend import BackendError
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.verify import verify_cib
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.tickets import change, tickets
+from manage.geo_tickets.tickets import change, tickets
+from manage.importers.pacemaker_and_heartbeat import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
+from manage.importers.pacemaker_and_heartbeat.config_conversion import options_of, our_authkeys, our_cib, our_ha_cf
+from manage.importers.pacemaker_and_heartbeat.corosync_conf import read_corosync_conf
+from manage.importers.pacemaker_and_heartbeat.from_pacemaker import configuration_for_pacemaker
+from manage.importers.pacemaker_and_heartbeat.pacemaker_procedure import summarize
+from manage.importers.pacemaker_and_heartbeat.preflight import Sbd, deleted_remote_objections, objections
+from manage.nodes.joining.config_file_transfer import FROM_PACEMAKER
+from manage.nodes.joining.messages import File, Interface
+from manage.procedures.procedure import ProcedureError
 from tests.pacemaker import PEER, needs_peer
 
 CONF = """\

@@ -21,22 +21,22 @@ from heartbeat.config.cluster_stack import record_engine, recorded_engine
 from heartbeat.crypto.datagram_auth import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
-from host.backups import archive, creation, procedures, restoring, running_node_detection
-from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
-from host.backups.restore_plan import plan_restore
-from host.corosync.node_list import new_conf, with_node
-from host.install import compatibility_units
-from host.joining import new_node_client, node_service_control
-from host.joining.config_file_transfer import JoinFiles
-from host.joining.messages import Interface, Machine
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
+from manage.backups import archive, creation, procedures, restoring, running_node_detection
+from manage.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
+from manage.backups.restore_plan import plan_restore
 from manage.cib_backend import BackendError, FileBackend
-from manage.configuration.predicted_actions import plan_of
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.importers import apply
 from manage.importers.format_detection import propose
 from manage.importers.proposal import Source
+from manage.installation.system import compatibility_units
+from manage.nodes.joining import new_node_client, node_service_control
+from manage.nodes.joining.config_file_transfer import JoinFiles
+from manage.nodes.joining.messages import Interface, Machine
+from manage.stack.corosync.node_list import new_conf, with_node
+from manage.state.command_outcomes.predicted_actions import plan_of
 from tests.unit.crmsh.cluster.test_cluster_copy import ACCESS, acl
 
 HERE = os.uname().nodename

@@ -3,8 +3,8 @@
 import pytest
 
 from heartbeat.file_changes import LinkNow, NodeSnapshot
-from host.health import setup_checks
-from manage.status.health_finding import UNSEEN, WRONG
+from manage.health.findings.health_finding import UNSEEN, WRONG
+from manage.health.node_checks import setup_checks
 
 
 @pytest.mark.parametrize(

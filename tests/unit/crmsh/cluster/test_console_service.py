@@ -9,7 +9,7 @@ import pytest
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.console_service import enable_others
-from manage.certificates import issue_for_browsers, make_ca
+from manage.access.certificates import issue_for_browsers, make_ca
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES

@@ -9,12 +9,13 @@ from crmd.messages import Failed, Fence, QueryDevices
 from crmd.recorded.fencer_adapter import devices_of
 from crmsh.tools import stonith_admin
 from heartbeat.file_changes import NodeSnapshot, ReloadResult, WatchdogNow
-from manage.actions import fence_registration, secret_parameters
-from manage.actions.edit_configuration import edit
-from manage.actions.fence_device_checks import last_test
-from manage.actions.fence_registration import register_level
 from manage.cib_backend import BackendError
-from manage.configuration.fencing_check import fencing_device_sets
+from manage.configuration.change.edit_configuration import edit
+from manage.configuration.checks.fencing_check import fencing_device_sets
+from manage.fencing.devices import fence_registration
+from manage.fencing.devices.fence_device_checks import last_test
+from manage.fencing.devices.fence_registration import register_level
+from manage.resources.secrets import secret_parameters
 from tests.unit.crmsh.staged import backend_of, cluster_with, crm, isolate
 
 ENABLED = "property stonith-enabled=true"

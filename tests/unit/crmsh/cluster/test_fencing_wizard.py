@@ -12,10 +12,10 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
-from manage.actions.fence_agent_detection import suggest_agents
-from manage.agents import agent_process, metadata
 from manage.cib_backend import FileBackend
-from manage.configuration.verify import verify_cib
+from manage.configuration.checks.verify import verify_cib
+from manage.fencing.devices.fence_agent_detection import suggest_agents
+from manage.resources.agents import agent_process, metadata
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

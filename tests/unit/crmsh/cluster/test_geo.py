@@ -6,11 +6,11 @@ import pytest
 
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup import cluster_geo
-from host.setup import geo
 from ipc.tool_error import Failure
-from manage.actions.booth_files import BoothFiles
-from manage.actions.edit_configuration import read_copy
 from manage.cib_backend import FileBackend
+from manage.configuration.change.edit_configuration import read_copy
+from manage.geo_tickets import site_setup as geo
+from manage.geo_tickets.booth_files import BoothFiles
 from tests.unit.crmsh.samples import TWO_NODES
 
 SITES = "-s 'a=192.0.2.1 b=192.0.2.2'"

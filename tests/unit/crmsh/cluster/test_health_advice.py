@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from host.health.runner import examine
 from manage.cib_backend import FileBackend
-from manage.status.health_finding import Finding
+from manage.health.findings.health_finding import Finding
+from manage.health.runner import examine
 from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -6,7 +6,7 @@ import pytest
 
 from crmsh.levels.operation import cluster_health
 from manage.common.suggested_fix import advise
-from manage.status.health_finding import BMC_ONLY, NEVER_RESET, PARTLY_CHECKED, RISK, UNSEEN, WELL, Finding
+from manage.health.findings.health_finding import BMC_ONLY, NEVER_RESET, PARTLY_CHECKED, RISK, UNSEEN, WELL, Finding
 from tests.unit.crmsh.shell import run
 
 CIB = "<cib><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"

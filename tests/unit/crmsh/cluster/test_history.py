@@ -11,8 +11,8 @@ from cib.values.scalars import ValueFormatError
 from crmsh.levels.operation.history import LEVEL
 from ipc.files.node_directories import CONFIG_VARIABLE, LOG_VARIABLE, STATE_VARIABLE
 from ipc.log.record import Note
-from manage.history.log_files import lines_between
-from manage.history.time_formats import parse_time, show_time
+from manage.state.history.log_files import lines_between
+from manage.state.history.time_formats import parse_time, show_time
 from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES

@@ -5,11 +5,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from host.restarting import preflight
-from manage.actions.run_on_nodes import run_on
-from manage.actions.ssh_logins import Login, ssh_logins
 from manage.cib_backend import FileBackend
 from manage.common.ssh_policy import ssh_policy, ssh_refusal
+from manage.nodes.remote_execution.run_on_nodes import run_on
+from manage.nodes.remote_execution.ssh_logins import Login, ssh_logins
+from manage.nodes.restarting import preflight
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

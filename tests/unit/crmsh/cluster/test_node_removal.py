@@ -7,11 +7,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from host.joining import node_removal as local_removal
-from host.setup import removal
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
+from manage.nodes.joining import node_removal as local_removal
+from manage.nodes.setup import removal
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

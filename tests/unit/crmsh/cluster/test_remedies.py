@@ -6,7 +6,7 @@ import re
 
 from crmsh.levels.framework.command_framework import Level, level_below
 from crmsh.levels.root import LEVEL
-from host.commands import COMMANDS
+from manage.installation.commands import COMMANDS
 from tests.run import ROOT
 
 IN_CODE = re.compile(r'\b(?:[Rr]emedy\(|advise\(\s*(?:f?"[^"]*"|[\w.]+),)\s*"((?:crm|stonith_admin|heartbeat)[^"]*)"')

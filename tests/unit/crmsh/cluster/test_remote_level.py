@@ -13,7 +13,7 @@ import pytest
 from crmd.remote_access.credential_files import CA, SERVER, USERS, client_context, server_context, users_of
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.remote_administration import password
-from manage.certificates import fingerprint, issue, make_ca
+from manage.access.certificates import fingerprint, issue, make_ca
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES

@@ -11,9 +11,9 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from crmsh.tools import crm_attribute, crm_resource
 from manage.cib_backend import FileBackend
-from manage.configuration.agents_check import check_agents
-from manage.configuration.verify import verify_cib
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.agents_check import check_agents
+from manage.configuration.checks.verify import verify_cib
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.drill.fencing_reset import predict_reset
 from manage.drill.forecast_inputs import Evidence
 from tests.unit.console.browsing import Browser

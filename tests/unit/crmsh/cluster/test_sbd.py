@@ -10,11 +10,11 @@ import pytest
 
 from crmsh.levels.fencing import sbd as level
 from crmsh.levels.framework.command_framework import ShellSession
-from host.sbd import changes, timing
 from ipc.tool_error import Failure
-from manage.actions import sbd
-from manage.actions.sbd_profile import initial_timeouts
 from manage.cib_backend import FileBackend
+from manage.fencing.sbd.inspection import disks_and_daemons as sbd
+from manage.fencing.sbd.inspection.sbd_profile import initial_timeouts
+from manage.fencing.sbd.setup import changes, timing
 from stonith.sbd import read_settings
 from stonith.timeline import Layout
 from tests.unit.crmsh.machines import other_machines

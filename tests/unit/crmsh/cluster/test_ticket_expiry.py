@@ -8,8 +8,8 @@ from cib.catalogue.supported_resource_classes import NAME
 from cib.document import Document
 from crmd.daemon.booth_renewals import missed_renewals
 from crmsh.tools import cibadmin, crm_simulate, crm_ticket
-from manage.actions import booth_files, booth_leases
-from manage.status.reader import read_status
+from manage.geo_tickets import booth_files, booth_leases
+from manage.state.status.reader import read_status
 from pengine.scheduler import schedule
 from pengine.unpack import unpack
 from tests.unit.crmsh.configuration.test_constraint_retargeting import CLUSTER

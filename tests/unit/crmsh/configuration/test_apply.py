@@ -8,7 +8,7 @@ import pytest
 
 from cib.tree.xml import parse_xml, to_text
 from manage.cib_backend import FileBackend
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.shell import Ran, run
 
 pytestmark = pytest.mark.slow

@@ -8,8 +8,8 @@ from cib.errors import CibError
 from cib.tree.xml import parse_xml, to_text
 from crmd.client_errors import NotConnected
 from ipc.tool_error import Failure
-from manage.apply.procedure import ApplyRun
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.configuration.apply.procedure import ApplyRun
+from manage.state.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.configuration.test_apply import SITE, Site
 from tests.unit.crmsh.shell import run
 
@@ -67,7 +67,7 @@ def test_check_of_a_saved_cib_gives_the_verdict_of_a_cluster(running, monkeypatc
     assert "has errors" in running.rejects(SITE + address("a", "ipp"), "--check")
     assert "has errors" in running.rejects(SITE + address("a", "ip") + address("b", "ip"), "--check")
     assert not running.apply(SITE + "primitive a ocf:site:Elsewhere\n", "--check").failed
-    monkeypatch.setattr("manage.apply.impact_limits.CONFIGURATION_BYTES_MAX", 100)
+    monkeypatch.setattr("manage.configuration.apply.impact_limits.CONFIGURATION_BYTES_MAX", 100)
     assert "the limit is" in running.rejects(RESTARTING, "--check")
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.configuration.predicted_actions import plan_of
+from manage.state.command_outcomes.predicted_actions import plan_of
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
 

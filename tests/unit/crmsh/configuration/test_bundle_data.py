@@ -3,7 +3,7 @@
 import pytest
 
 from cib.document import Document
-from host.joining.join_checks import about_bundles
+from manage.nodes.joining.join_checks import about_bundles
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

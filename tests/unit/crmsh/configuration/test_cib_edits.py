@@ -7,7 +7,7 @@ import pytest
 from cib.disk.conflicting_copies import ConflictingCopies
 from cib.disk.file_operations import Files
 from crmsh.levels.configuration import cib_edits
-from manage.configuration.live_edits import LiveEdit
+from manage.configuration.versions.live_edits import LiveEdit
 from tests.unit.crmsh.shell import run
 from tests.unit.options.test_ineffective_settings import configured
 

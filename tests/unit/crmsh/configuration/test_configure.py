@@ -15,8 +15,8 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
 from manage.cib_backend import FileBackend
-from manage.configuration.merge_documents import Conflict, rebased
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.editing.merge_documents import Conflict, rebased
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
 

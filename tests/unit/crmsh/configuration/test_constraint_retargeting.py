@@ -9,11 +9,11 @@ import pytest
 
 from console.drafts.text_editing import replace_from_text
 from crmsh.tools import crm_resource, crm_verify
-from host.health.runner import examine
 from manage.cib_backend import FileBackend
-from manage.configuration.predicted_actions import plan_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
+from manage.health.runner import examine
+from manage.state.command_outcomes.predicted_actions import plan_of
 from tests.pacemaker import PEER, needs_peer
 from tests.unit.crmsh.shell import Ran, run
 

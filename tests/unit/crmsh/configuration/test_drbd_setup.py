@@ -14,10 +14,10 @@ from crmsh.levels.configuration import wizards
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from lab.simulator.scenario import Scenario
-from manage.actions.edit_configuration import read_copy
-from manage.actions.procedure import ProcedureError
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.queries import active_nodes
+from manage.configuration.change.edit_configuration import read_copy
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.procedures.procedure import ProcedureError
+from manage.state.status.queries import active_nodes
 from manage.wizards import drbd_setup, preflight
 from manage.wizards.arguments import WizardError, fill
 from manage.wizards.definition import load

@@ -8,8 +8,8 @@ import pytest
 from lxml import etree
 
 from cib.tree.xml import make_comment, parse_xml, serialise
-from manage.configuration.comments import comment_lines
-from manage.configuration.sections import object_id, objects_of
+from manage.configuration.editing.comments import comment_lines
+from manage.configuration.editing.sections import object_id, objects_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

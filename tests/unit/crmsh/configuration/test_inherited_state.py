@@ -6,9 +6,9 @@ import pytest
 
 from console.drafts.delete_and_revert import remove
 from crmsh.tools import crm_resource
-from manage.configuration.load_objects import replace_objects
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
+from manage.configuration.editing.load_objects import replace_objects
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
 from tests.unit.crmsh.configuration.test_constraint_retargeting import CLUSTER, configure
 from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run

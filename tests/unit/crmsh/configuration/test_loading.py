@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from manage.configuration import working_copy
-from manage.configuration.load_objects import load_objects
-from manage.configuration.sections import objects_of
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
+from manage.configuration.editing import working_copy
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.sections import objects_of
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 

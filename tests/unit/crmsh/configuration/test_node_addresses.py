@@ -9,11 +9,11 @@ from crmsh.levels.configuration.configure_commit import commit
 from crmsh.levels.configuration.configure_import import import_files
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from heartbeat.messages import LinkStatus
-from manage.actions.run_on_nodes import ClusterTransportUnavailable
 from manage.cib_backend import FileBackend
-from manage.configuration import node_addresses
+from manage.configuration.editing import node_addresses
 from manage.importers.apply import apply_proposal
 from manage.importers.proposal import Proposal
+from manage.nodes.remote_execution.run_on_nodes import ClusterTransportUnavailable
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="cib-bootstrap-options"><nvpair id="f" name="stonith-enabled" value="false"/>

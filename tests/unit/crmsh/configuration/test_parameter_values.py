@@ -6,10 +6,10 @@ import pytest
 
 from cib.tree.xml import parse_xml
 from crmsh.tools import crm_resource
-from manage.agents.metadata import built_in_agent
-from manage.configuration.values_check import INVALID_VALUE, check_values
-from manage.configuration.working_copy import WorkingCopy
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.configuration.checks.values_check import INVALID_VALUE, check_values
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.agents.metadata import built_in_agent
+from manage.state.simulation.cluster_plan import ClusterPlan
 from ocf import AGENTS
 from ocf.agent import AgentError
 from tests.property.crmsh.confined import confined

@@ -5,10 +5,10 @@ import pytest
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.tree.xml import parse_xml, to_text
 from crmsh.tools import crm_attribute
-from manage.configuration.load_objects import load_objects, replace_objects
-from manage.configuration.properties import property_value
-from manage.configuration.working_copy import WorkingCopy
-from manage.language.parse import parse_line
+from manage.configuration.editing.load_objects import load_objects, replace_objects
+from manage.configuration.editing.properties import property_value
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.configuration.language.parse import parse_line
 from tests.unit.crmsh.configuration.test_apply import CLUSTER
 
 

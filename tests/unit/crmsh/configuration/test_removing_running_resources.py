@@ -16,7 +16,7 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import leave_all, run_line
 from crmsh.levels.root import LEVEL
 from manage.cib_backend import FileBackend
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.state.simulation.cluster_plan import ClusterPlan
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 

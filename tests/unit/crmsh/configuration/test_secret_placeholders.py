@@ -15,13 +15,13 @@ from console.drafts.agent_metadata import KnownAgents
 from console.drafts.problems import problems_of
 from console.drafts.text_editing import replace_from_text, whole_text
 from ipc.tool_error import Failure
-from manage.change.raw_requests import apply_requests
-from manage.change.review import Review
 from manage.cib_backend import FileBackend
-from manage.configuration.load_files import parse_text
-from manage.configuration.load_objects import load_objects
-from manage.configuration.precommit_checks import CheckPolicy
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.change.raw_requests import apply_requests
+from manage.configuration.change.review import Review
+from manage.configuration.checks.precommit_checks import CheckPolicy
+from manage.configuration.editing.load_files import parse_text
+from manage.configuration.editing.load_objects import load_objects
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -43,7 +43,7 @@ class Cluster(FileBackend):
 
 @pytest.fixture
 def cib(tmp_path, monkeypatch):
-    monkeypatch.setattr("manage.apply.procedure.require_current_copy", lambda _backend: None)
+    monkeypatch.setattr("manage.configuration.apply.procedure.require_current_copy", lambda _backend: None)
     monkeypatch.setenv("PACEKEEPER_STATE_DIR", str(tmp_path / "state"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     path = tmp_path / "cib.xml"

@@ -6,8 +6,8 @@ import pytest
 
 from crmsh.tools import crm_resource
 from lrmd.classes.ocf import OWN_PROVIDER
-from manage.agents import agent_process
-from manage.language.agent_names import agent_text, find_agent
+from manage.configuration.language.agent_names import agent_text, find_agent
+from manage.resources.agents import agent_process
 from ocf import PROVIDERS
 
 SHORT_NAMES = [name for name in PROVIDERS if name not in ("ClusterMon", "SysInfo")]

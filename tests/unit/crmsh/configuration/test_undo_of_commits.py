@@ -11,9 +11,9 @@ from cib.replication.version_history import extend
 from cib.store import Store
 from ipc.change_intent import AUTOMATIC, Intent, current_intent
 from ipc.files.node_directories import STATE_VARIABLE
-from manage.actions.secret_parameters import set_secret
-from manage.actions.secrets import Secret
 from manage.cib_backend import FileBackend
+from manage.resources.secrets.secret_parameters import set_secret
+from manage.resources.secrets.secrets import Secret
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -65,7 +65,9 @@ class Cluster(FileBackend):
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
     monkeypatch.setenv(STATE_VARIABLE, str(tmp_path))
-    monkeypatch.setattr("manage.configuration.precommit_checks.check_change", lambda *_: [])  # Needs a controller.
+    monkeypatch.setattr(
+        "manage.configuration.checks.precommit_checks.check_change", lambda *_: []
+    )  # Needs a controller.
     cluster = Cluster(tmp_path)
     clock = SimpleNamespace(sleep=cluster.sleep, monotonic=lambda: cluster.now)
     monkeypatch.setattr("ipc.system.waiting.time", clock)
@@ -184,7 +186,7 @@ def test_the_undo_of_a_creation_does_not_remove_a_running_resource_without_conse
 
 def test_undo_after_a_new_value_of_a_secret_does_not_revert_the_change_before_it(cluster, monkeypatch):
     cluster.change('value="192.0.2.21"', 'value="lrm://"', BOB)
-    monkeypatch.setattr("manage.actions.secret_parameters.other_nodes", lambda backend: [])
+    monkeypatch.setattr("manage.resources.secrets.secret_parameters.other_nodes", lambda backend: [])
     monkeypatch.setattr(cluster, "apply", lambda *_: cluster.record(cluster.file.read_text(), (current_intent(),)))
     set_secret(cluster, Secret("vip", "ip"), "192.0.2.22", force=False)
     assert "'replaced the secret ip of vip' has no remaining effect" in refused(cluster)

@@ -10,13 +10,13 @@ from lxml import etree
 from crmsh.tools.crm_resource import main as crm_resource
 from crmsh.tools.crm_simulate import main as crm_simulate
 from manage.common.xml_result import XmlTag
-from manage.configuration.predicted_actions import placement_of, plan_of
-from manage.configuration.verify import verify_cib
-from manage.status.display_options import ShowOptions
-from manage.status.health import findings
-from manage.status.reader import read_status
-from manage.status.text import render_text
-from manage.status.xml_output import add_status
+from manage.configuration.checks.verify import verify_cib
+from manage.health.findings.health import findings
+from manage.state.command_outcomes.predicted_actions import placement_of, plan_of
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.reader import read_status
+from manage.state.status.text import render_text
+from manage.state.status.xml_output import add_status
 from tests.unit.crmsh.shell import run
 
 OURS = '<nvpair id="o2" name="cluster-infrastructure" value="pacekeeper"/>'

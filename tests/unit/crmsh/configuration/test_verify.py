@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from crmsh.tools import crm_verify
-from manage.agents import agent_process, metadata
+from manage.resources.agents import agent_process, metadata
 
 AGENT = """\
 #!/bin/sh

@@ -23,9 +23,9 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from ipc.system import linux_distribution
 from manage.cib_backend import FileBackend
-from manage.configuration.agents_check import check_agents
-from manage.configuration.verify import verify_cib
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.agents_check import check_agents
+from manage.configuration.checks.verify import verify_cib
+from manage.configuration.editing.working_copy import WorkingCopy
 from manage.wizards import autodetect, service_checks
 from manage.wizards.apply import apply_wizard
 from manage.wizards.arguments import WizardError, fill
@@ -344,7 +344,7 @@ def test_service_gets_its_subunit_and_checks_and_must_declare_its_data(monkeypat
 
 
 def test_service_prefers_the_local_node_only_if_it_is_a_member(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("manage.actions.run_on_nodes.local_node_name", lambda: "n2")
+    monkeypatch.setattr("manage.nodes.remote_execution.run_on_nodes.local_node_name", lambda: "n2")
     assert autodetect.with_detected_values("service", {}, ["n1", "n2"]) == {"node": "n2"}
     assert autodetect.with_detected_values("service", {"node": "n1"}, ["n1", "n2"]) == {"node": "n1"}
     assert autodetect.with_detected_values("service", {}, ["n1"]) == {}

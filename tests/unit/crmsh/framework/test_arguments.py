@@ -8,8 +8,8 @@ import pytest
 from lxml import etree
 
 from crmsh.shell import crm
-from manage.language.command_arguments import line_of_arguments
-from manage.language.word_splitting import split_words
+from manage.configuration.language.command_arguments import line_of_arguments
+from manage.configuration.language.word_splitting import split_words
 from tests.unit.crmsh.samples import TWO_NODES
 
 DEBIANS_CRM = Path("/usr/sbin/crm")

@@ -19,8 +19,8 @@ from crmsh.levels.framework.dry_run import _ON_MACHINES, _WRITING
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from crmsh.tools import crm_attribute, crm_mon, crm_resource, crm_simulate
-from manage.actions.action_error import ActionError
-from manage.actions.resource_restart import restart, restart_on
+from manage.common.action_error import ActionError
+from manage.resources.operations.resource_restart import restart, restart_on
 from tests.unit.crmsh.configuration.test_constraint_retargeting import CLUSTER
 from tests.unit.crmsh.shell import run
 from tests.unit.manage.test_restarting import Cluster

@@ -3,10 +3,10 @@
 import pytest
 
 from manage.cib_backend import LiveBackend
-from manage.configuration.agents_check import check_agents
-from manage.configuration.default_hints import default_hints
-from manage.configuration.resources_check import check_for_cluster
-from manage.configuration.working_copy import WorkingCopy
+from manage.configuration.checks.agents_check import check_agents
+from manage.configuration.checks.default_hints import default_hints
+from manage.configuration.checks.resources_check import check_for_cluster
+from manage.configuration.editing.working_copy import WorkingCopy
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -18,9 +18,9 @@ from crmsh.levels.framework.help import command_description, command_help, level
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from ipc.tool_error import Failure
-from manage.language.keywords import USAGES
-from manage.language.parse import parse_line
-from manage.language.word_splitting import quote
+from manage.configuration.language.keywords import USAGES
+from manage.configuration.language.parse import parse_line
+from manage.configuration.language.word_splitting import quote
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
 

@@ -17,12 +17,12 @@ from cib.tree.xml import MalformedXml, parse, parse_xml
 from crmsh.invocation.tool_runner import Tool
 from crmsh.levels.framework.help import level_path, levels_below
 from crmsh.levels.root import LEVEL
-from host.commands import COMMANDS
 from ipc.files.limited_reading import InputTooLarge, read_limited
 from ipc.size_limits import DOCUMENT_VARIABLE, MIB
 from ipc.tool_error import Failure
 from manage.common.compression import packed, read_file
-from manage.history import log_locations
+from manage.installation.commands import COMMANDS
+from manage.state.history import log_locations
 
 READ_A_FILE = (
     "cibadmin --xml-file FILE --replace",

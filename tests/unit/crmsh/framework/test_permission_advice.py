@@ -11,8 +11,8 @@ from crmd.client import Client, ClientError
 from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
-from host.joining.config_file_transfer import JoinFiles
 from manage.cib_backend import LiveBackend
+from manage.nodes.joining.config_file_transfer import JoinFiles
 
 
 def deny(*arguments):
@@ -40,7 +40,9 @@ def test_init_advises_sudo(monkeypatch, tmp_path):
 def test_join_advises_sudo_before_it_logs_in(monkeypatch):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(os, "access", lambda *_: False)
-    monkeypatch.setattr("manage.actions.ssh_logins.run_process", lambda *_, **__: pytest.fail("ssh was used"))
+    monkeypatch.setattr(
+        "manage.nodes.remote_execution.ssh_logins.run_process", lambda *_, **__: pytest.fail("ssh was used")
+    )
     errors = io.StringIO()
     assert not run_line(ShellSession(LiveBackend(), err_stream=errors, path=[LEVEL]), "cluster join -y -c n1")
     assert "with sudo" in errors.getvalue()

@@ -12,8 +12,8 @@ from crmsh.help.program_usage import program_help
 from crmsh.shell.manual import write_pages
 from docs import make_reference
 from heartbeat.config.ha_cf_reference import DIRECTIVES
-from host.commands import COMMANDS, HOST_COMMANDS
 from ipc import exit_codes
+from manage.installation.commands import COMMANDS, HOST_COMMANDS
 
 ROOT = Path(__file__).parents[4]
 
@@ -32,7 +32,7 @@ def test_every_command_and_ha_cf_has_a_man_page(man_pages):
 
 
 def test_every_man_page_that_a_unit_names_exists(man_pages):
-    files = [*ROOT.glob("*/*.service"), *ROOT.glob("host/**/*.py")]
+    files = [*ROOT.glob("*/*.service"), *ROOT.glob("manage/**/*.py")]
     named = {".".join(found) for path in files for found in re.findall(r"man:([\w.-]+)\((\d)\)", path.read_text())}
     assert "heartbeat.8" in named
     assert named <= man_pages.keys()

@@ -20,7 +20,13 @@ def imported_by(program: str) -> set[str]:
 def test_the_prompt_starts_without_the_parser_the_agents_or_the_cluster_protocol() -> None:
     modules = imported_by("import crmsh.shell.crm, crmsh.shell.interactive")
     assert "prompt_toolkit" in modules
-    assert not modules & {"crmsh.shell.completion", "manage.language.parse", "crmd.messages", "lrmd", "pengine"}
+    assert not modules & {
+        "crmsh.shell.completion",
+        "manage.configuration.language.parse",
+        "crmd.messages",
+        "lrmd",
+        "pengine",
+    }
 
 
 def test_completion_starts_without_the_report_collector() -> None:
@@ -37,9 +43,9 @@ def test_crm_mon_reads_a_file_without_the_cluster_protocol_or_the_scheduler(tmp_
 @pytest.mark.parametrize(
     ("line", "needless"),
     [
-        ("crm_resource --locate -r r1", {"pengine.scheduler", "manage.agents.metadata", "crmd.messages"}),
-        ("crm_verify --live-check", {"pengine.scheduler", "manage.status.reader"}),
-        ("cibadmin --query", {"manage.acl_view", "cib.editing.transaction"}),
+        ("crm_resource --locate -r r1", {"pengine.scheduler", "manage.resources.agents.metadata", "crmd.messages"}),
+        ("crm_verify --live-check", {"pengine.scheduler", "manage.state.status.reader"}),
+        ("cibadmin --query", {"manage.access.acl_view", "cib.editing.transaction"}),
     ],
 )
 def test_tools_import_only_the_code_of_the_chosen_command(
@@ -53,13 +59,13 @@ def test_tools_import_only_the_code_of_the_chosen_command(
 
 
 def test_the_console_resolves_lazy_imports_before_it_drops_its_privileges() -> None:
-    modules = imported_by("import host.health.failover.planned, console.preloading as p; p.preload()")
-    assert modules >= {"host.health.database_replication", "heartbeat.config.ha_cf"}
+    modules = imported_by("import manage.health.failover_readiness.planned, console.preloading as p; p.preload()")
+    assert modules >= {"manage.health.node_checks.database_replication", "heartbeat.config.ha_cf"}
 
 
 def test_the_check_before_a_move_does_not_import_the_answering_side() -> None:
-    modules = imported_by("import host.health.failover.planned")
-    assert not modules & {"pyroute2", "psutil", "asyncio", "ssl", "host.health.failover.local_checks"}
+    modules = imported_by("import manage.health.failover_readiness.planned")
+    assert not modules & {"pyroute2", "psutil", "asyncio", "ssl", "manage.health.failover_readiness.local_checks"}
 
 
 def test_a_node_checks_a_moved_service_without_the_other_health_checks(tmp_path: Path) -> None:
@@ -70,8 +76,14 @@ def test_a_node_checks_a_moved_service_without_the_other_health_checks(tmp_path:
         f"s.LiveBackend = lambda: FileBackend({str(file)!r}); s.own_name = lambda _: 'node1';"
         "sys.stdin = io.TextIOWrapper(io.BytesIO(b'{}')); s.main()"
     )
-    assert "host.health.failover.local_checks" in modules
-    assert not modules & {"host.health.local_inspection", "pengine.scheduler", "pyroute2.ndb", "asyncio", "ocf.apache"}
+    assert "manage.health.failover_readiness.local_checks" in modules
+    assert not modules & {
+        "manage.health.node_checks.local_inspection",
+        "pengine.scheduler",
+        "pyroute2.ndb",
+        "asyncio",
+        "ocf.apache",
+    }
 
 
 @pytest.mark.parametrize("program", ["service_files", "machine_inspection", "unit_inspection"])
@@ -82,5 +94,5 @@ def test_inspections_of_files_and_units_import_neither_the_cluster_protocol_nor_
 
 def test_the_tool_server_does_not_preload_large_libraries_that_tools_rarely_use() -> None:
     modules = imported_by("from crmsh.warm import server as s; s.load(s.WARM_TOOLS); s.import_deferred_modules()")
-    assert modules >= {"manage.controller_connection", "crmsh.tools.crm_resource_move", "manage.acl_view"}
+    assert modules >= {"manage.controller_connection", "crmsh.tools.crm_resource_move", "manage.access.acl_view"}
     assert not modules & {"pyroute2", "lark", "cryptography", "asyncio", "ssl"}

@@ -10,10 +10,10 @@ from crmsh.levels.framework.command_framework import Quit, level_below
 from crmsh.levels.framework.command_lookup import EVERYWHERE
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.crm import main
-from host.commands import TOOLS
 from ipc.files.node_directories import NodeDirectories
-from manage.agents.agent_process import finder
-from manage.agents.metadata import read_metadata
+from manage.installation.commands import TOOLS
+from manage.resources.agents.agent_process import finder
+from manage.resources.agents.metadata import read_metadata
 from tests.property.crmsh.confined import confined
 from tests.unit.crmsh.configuration.test_commit_dialogues import dialogue
 from tests.unit.crmsh.past import BETA_IS_BACK, PastNode

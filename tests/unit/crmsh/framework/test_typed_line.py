@@ -14,8 +14,8 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.interactive import BackgroundMetadataCache, SecretFilteringHistory
 from crmsh.shell.syntax_hints import LINES_MAX, hint_for, spans
 from lab.namespaces.waiting import wait_for
-from manage.agents.metadata import AgentMetadata
 from manage.cib_backend import FileBackend
+from manage.resources.agents.metadata import AgentMetadata
 from tests.unit.crmsh.samples import TWO_NODES
 
 
@@ -98,7 +98,7 @@ def test_slow_agent_does_not_block_typing(monkeypatch: pytest.MonkeyPatch) -> No
         assert may_answer.wait(60)
         return known
 
-    monkeypatch.setattr("manage.agents.metadata.read_metadata", slow)
+    monkeypatch.setattr("manage.resources.agents.metadata.read_metadata", slow)
     ready: list[bool] = []
     ask = BackgroundMetadataCache(lambda: ready.append(True))
     assert ask("ocf", "test", "Slow") is None

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from manage.agents import agent_process
+from manage.resources.agents import agent_process
 from tests.manual import block
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from manage.common.durations import human_duration
-from manage.status.failures import failure_lines
-from manage.status.reader import read_status
+from manage.state.status.failures import failure_lines
+from manage.state.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -48,7 +48,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("OCF_ROOT", str(tmp_path / "ocf"))
     monkeypatch.setenv("HA_RSCTMP", str(tmp_path / "tmp"))
     monkeypatch.setenv("CIB_file", str(path))
-    from manage.agents.agent_process import finder
+    from manage.resources.agents.agent_process import finder
 
     finder.cache_clear()
     return path

@@ -15,12 +15,12 @@ from crmsh.levels.framework.command_framework import ShellSession
 from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.tools import crm_resource
-from manage.actions.action_error import ActionError
-from manage.actions.edit_configuration import edit
-from manage.actions.move_and_ban import ban_from_node, move
-from manage.actions.move_constraints import lifetime_end
-from manage.actions.resource_move import check_move
-from manage.configuration.working_copy import WorkingCopy
+from manage.common.action_error import ActionError
+from manage.configuration.change.edit_configuration import edit
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.resources.operations.move_and_ban import ban_from_node, move
+from manage.resources.operations.move_constraints import lifetime_end
+from manage.resources.operations.resource_move import check_move
 from tests.unit.crmsh.resources.test_pending_operations import under_way
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.manage.test_restarting import Cluster
@@ -74,7 +74,7 @@ def test_move_to_an_ineligible_node_is_rejected_with_a_reason(cluster: Cluster) 
 
 def test_command_fails_if_it_does_not_take_effect(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Nothing starts here, whatever is asked for."""
-    monkeypatch.setattr("manage.effects.watching.GRACE_S", 0)
+    monkeypatch.setattr("manage.state.command_outcomes.watching.GRACE_S", 0)
     path = tmp_path / "cib.xml"
     off, on = 'in_ccm="false" crmd="offline" join="down" expected="down"', 'in_ccm="true" crmd="online" join="member"'
     path.write_text(TWO_NODES.replace(off, f'{on} expected="member"'))

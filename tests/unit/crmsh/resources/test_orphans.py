@@ -10,12 +10,12 @@ from crmd.client import ClientError
 from crmd.messages import Done
 from crmsh.tools import crm_node, crm_resource
 from ipc import exit_codes
-from manage.actions.action_error import ActionError
-from manage.actions.cleanup_targets import check_resource, clean_up, cleanup_scope
-from manage.configuration.working_copy import WorkingCopy
-from manage.status.health import findings
-from manage.status.model import FencingView
-from manage.status.reader import read_status
+from manage.common.action_error import ActionError
+from manage.configuration.editing.working_copy import WorkingCopy
+from manage.health.findings.health import findings
+from manage.resources.operations.cleanup_targets import check_resource, clean_up, cleanup_scope
+from manage.state.status.model import FencingView
+from manage.state.status.reader import read_status
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -14,8 +14,8 @@ from crmd.client import Client
 from crmd.messages import ClusterState, FenceRecord
 from crmsh.tools import crm_mon
 from manage.cib_backend import FileBackend
-from manage.status.pending_actions import describe_pending
-from manage.status.reader import read_status
+from manage.state.status.pending_actions import describe_pending
+from manage.state.status.reader import read_status
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 from lxml import etree
 
-from manage.actions import resource_test
-from manage.actions.run_on_nodes import NodeResult
 from manage.cib_backend import FileBackend
-from manage.simulation.cluster_plan import ClusterPlan
+from manage.nodes.remote_execution.run_on_nodes import NodeResult
+from manage.resources.operations import resource_test
+from manage.state.simulation.cluster_plan import ClusterPlan
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmsh.shell import run
 

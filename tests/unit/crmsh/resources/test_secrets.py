@@ -16,9 +16,9 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from ipc.tool_error import Failure
-from manage.actions import secrets
-from manage.actions.secrets import Secret
 from manage.cib_backend import FileBackend
+from manage.resources.secrets import secrets
+from manage.resources.secrets.secrets import Secret
 from tests.unit.crmsh.configuration.test_secret_placeholders import on_cluster
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -31,7 +31,7 @@ INTERFACES = [SimpleNamespace(device="eth0", address="10.0.0.1"), SimpleNamespac
 def told(monkeypatch: pytest.MonkeyPatch, status: Status | None) -> None:
     monkeypatch.setattr(corosync_emulation, "ask_heartbeat", lambda _refused: status)
     monkeypatch.setattr(corosync_emulation, "_configured", lambda: ({"n2": "10", "n1": "2", "n3": "3"}, "shop"))
-    monkeypatch.setattr("host.health.link_status.interfaces", lambda: INTERFACES)
+    monkeypatch.setattr("manage.health.node_checks.link_status.interfaces", lambda: INTERFACES)
 
 
 def test_quorum_and_members(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:

@@ -13,7 +13,7 @@ from cib.patches.patch import Patch
 from crmsh.invocation import shadow_copies
 from crmsh.invocation.shadow_copies import shadow_directory
 from crmsh.tools import cibadmin, crm_shadow
-from manage.cib_patch_formatting import patch_lines
+from manage.configuration.versions.cib_patch_formatting import patch_lines
 from tests.unit.crmsh.samples import TWO_NODES
 
 Captured = pytest.CaptureFixture[str]

@@ -16,14 +16,14 @@ from crmsh.full_screen.frame import Frame
 from crmsh.full_screen.navigation import Navigation
 from crmsh.full_screen.pacemaker_layout import TOGGLES, PacemakerLayout
 from crmsh.full_screen.text import printable, width_of, wrapped
-from host.health import assessment
 from manage.frontend.cib_source import ConnectionStatus, LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.status.controller_status import ControllerStatus
-from manage.status.display_options import ShowOptions
-from manage.status.failover_readiness import ServiceFailover
-from manage.status.model import FencingView
-from manage.status.replication_status import ReplicaStatus
+from manage.health import assessment
+from manage.state.status.controller_status import ControllerStatus
+from manage.state.status.display_options import ShowOptions
+from manage.state.status.failover_readiness import ServiceFailover
+from manage.state.status.model import FencingView
+from manage.state.status.replication_status import ReplicaStatus
 from stonith.messages import FencingState
 from tests.unit.console.clusters import AT, HEALTHY, LOST, SECRET, SICK, failing
 

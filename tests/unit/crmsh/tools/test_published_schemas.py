@@ -10,8 +10,8 @@ from lxml import etree
 
 from cib.document import Document
 from crmsh.tools import crm_mon
-from host.install import cib_schemas
 from manage.cib_backend import FileBackend
+from manage.installation.system import cib_schemas
 from tests.unit.crmsh.samples import TWO_NODES
 
 VERSIONS = ("1.0", "2.10", "3.9", "3.10", "4.0")

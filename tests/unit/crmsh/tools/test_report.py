@@ -15,15 +15,15 @@ import pytest
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_digest
 from crmsh.shell.report_arguments import read_request
-from host.corosync import log_reading
 from ipc.log.record import Note
 from ipc.tool_error import Failure
-from manage.history.log_entry import LogEntry
-from manage.history.log_locations import unpack
-from manage.history.scheduler_inputs import saved_input
-from manage.history.scheduler_replay import SchedulerReplay
-from manage.report.log_analysis import LogAnalysis
-from manage.report.secret_masking import Masking
+from manage.stack.corosync import log_reading
+from manage.state.history.log_entry import LogEntry
+from manage.state.history.log_locations import unpack
+from manage.state.history.scheduler_inputs import saved_input
+from manage.state.history.scheduler_replay import SchedulerReplay
+from manage.support_report.log_analysis import LogAnalysis
+from manage.support_report.secret_masking import Masking
 from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES
@@ -367,10 +367,10 @@ def corosync_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     def arrange(setting, in_file, in_journal):
         (log := tmp_path / "corosync.log").write_text(in_file)
         conf = f"logging {{\n{setting}\nlogfile: {log}\n}}\n"
-        monkeypatch.setattr("host.corosync.local_corosync.is_engine", lambda: True)
-        monkeypatch.setattr("host.corosync.local_corosync.read_text", lambda: conf)
+        monkeypatch.setattr("manage.stack.corosync.local_corosync.is_engine", lambda: True)
+        monkeypatch.setattr("manage.stack.corosync.local_corosync.read_text", lambda: conf)
         monkeypatch.setattr("crmsh.tools.report_collector.OF_COROSYNC", ())
-        monkeypatch.setattr("host.corosync.log_reading.journal", lambda *_: in_journal)
+        monkeypatch.setattr("manage.stack.corosync.log_reading.journal", lambda *_: in_journal)
 
     return arrange
 
@@ -408,7 +408,7 @@ def test_unreadable_journal_is_reported(cib: Path, corosync_logs, monkeypatch: p
         raise Failure(1, "cannot read Corosync's log from the journal")
 
     corosync_logs("to_logfile: no", IN_FILE, "")
-    monkeypatch.setattr("host.corosync.log_reading.journal", unreadable)
+    monkeypatch.setattr("manage.stack.corosync.log_reading.journal", unreadable)
     part, warnings = collect(cib)
     assert "cannot read Corosync's log from the journal" in warnings
     assert (part / "corosync.log").read_text() == IN_FILE

@@ -13,7 +13,7 @@ import pytest
 from cib.document import Document
 from crmsh.tools import crm_simulate
 from manage.common.option_parser import UsageError
-from manage.simulation.injected_events import parse_operation
+from manage.state.simulation.injected_events import parse_operation
 from pengine.graph import Graph
 from pengine.simulation.graph_execution import FAKE_UUID
 from pengine.transition.graph_builder import build_graph

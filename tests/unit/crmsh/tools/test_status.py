@@ -12,11 +12,11 @@ from cib.tree.xml import parse_xml
 from crmsh.tools import crm_mon
 from crmsh.tools.crm_mon import coloured
 from manage.cib_backend import FileBackend
-from manage.status.fencing_text import fencing_line
-from manage.status.model import FencingView
-from manage.status.operation_text import failure_line
-from manage.status.reader import read_status
-from manage.status.resource_text import natural
+from manage.state.status.fencing_text import fencing_line
+from manage.state.status.model import FencingView
+from manage.state.status.operation_text import failure_line
+from manage.state.status.reader import read_status
+from manage.state.status.resource_text import natural
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

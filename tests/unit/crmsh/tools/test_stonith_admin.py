@@ -9,7 +9,7 @@ import pytest
 
 from crmsh.tools import stonith_admin
 from ipc.files.node_directories import NodeDirectories
-from manage.status.model import FencingView
+from manage.state.status.model import FencingView
 from stonith.messages import FencingState
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>

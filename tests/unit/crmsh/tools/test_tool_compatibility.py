@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from host.commands import TOOLS
-from manage.agents.metadata import as_device, describe, for_device, parse_metadata
+from manage.installation.commands import TOOLS
+from manage.resources.agents.metadata import as_device, describe, for_device, parse_metadata
 
 DUMMY = '<primitive id="{}" class="ocf" provider="pacemaker" type="Dummy">{}</primitive>'
 SECTIONS = {

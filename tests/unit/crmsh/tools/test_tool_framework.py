@@ -209,7 +209,7 @@ def devices(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     agent.chmod(0o755)
     monkeypatch.setenv("PACEKEEPER_FENCE_DIRS", str(agents))
     monkeypatch.setenv("CIB_file", str(cib))
-    from manage.agents.agent_process import finder
+    from manage.resources.agents.agent_process import finder
 
     finder.cache_clear()
     return cib

@@ -20,8 +20,8 @@ import pytest
 
 from crmsh import warm
 from crmsh.tools import cibadmin
-from host.commands import DAEMONS, WARM_TOOLS
 from lab.namespaces.waiting import wait_for
+from manage.installation.commands import DAEMONS, WARM_TOOLS
 from tests.unit.crmsh.samples import TWO_NODES
 
 ROOT = Path(warm.__file__).parent.parent.parent

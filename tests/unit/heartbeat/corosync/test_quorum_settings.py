@@ -5,10 +5,10 @@ import pytest
 from heartbeat.config.corosync_conf import BadConf, parse, with_value
 from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import Timeouts, read_timeouts, with_token
-from host.corosync import node_list
 from lab.drill.stack_settings import ignored_settings, scenario_of
 from manage.drill.quorum import corosync_votes
 from manage.drill.random_messages import Request
+from manage.stack.corosync import node_list
 
 DEVICE = "device.model=net"
 VOTES_NEEDED = [

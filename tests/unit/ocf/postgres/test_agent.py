@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from manage.replication.postgresql import PostgresQuery, query_postgresql
+from manage.resources.replication.postgresql import PostgresQuery, query_postgresql
 from ocf.agent import Exit
 from ocf.postgres import standby as standby_role
 from ocf.postgres import upkeep

@@ -1,4 +1,0 @@
-"""Checks recorded incidents against the faults and requests that the simulator injected.
-
-Run `python -m lab.simulator.incidents --help` for usage.
-"""

@@ -1,1 +1,0 @@
-"""Fault injectors, systemd nodes and recovery checks for `lab.namespaces`. Packages do not contain them."""

@@ -1,0 +1,1 @@
+"""Lists earlier versions of the configuration, undoes recorded changes, and reads live edits of cib.xml."""

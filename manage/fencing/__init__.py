@@ -1,0 +1,1 @@
+"""Sets up, checks and uses fencing. The fencer itself is in `stonith`."""

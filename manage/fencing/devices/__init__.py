@@ -1,0 +1,1 @@
+"""Detects, sets up, tests and uses fence devices."""

@@ -1,0 +1,1 @@
+"""SBD and watchdog fencing. `stonith.timeline` computes the timeouts."""

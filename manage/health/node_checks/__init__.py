@@ -1,0 +1,1 @@
+"""The health checks of each node's links, disks, systemd units, clock and databases."""

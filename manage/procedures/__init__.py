@@ -1,0 +1,1 @@
+"""What long operations share: their interface, the cluster-wide lock, temporary states and waiting."""

@@ -1,0 +1,1 @@
+"""Administrative operations on resources, such as move, restart and cleanup."""

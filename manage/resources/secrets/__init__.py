@@ -1,0 +1,1 @@
+"""Stores resource parameters as secrets, outside the CIB."""

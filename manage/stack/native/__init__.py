@@ -1,0 +1,1 @@
+"""Changes the timeouts and the key of the native stack."""

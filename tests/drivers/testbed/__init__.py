@@ -1,0 +1,1 @@
+"""Fault injectors, systemd nodes and recovery checks for `lab.namespaces`."""

@@ -1,1 +1,0 @@
-"""Tests of host setup and administration."""
