@@ -33,8 +33,8 @@ from ipc.transport.safe_decoding import from_json
 from ipc.version import VERSION
 from manage.backups.required_files import BOOTH
 from manage.installation.system.upgraded_files import as_utf8
+from manage.nodes.file_transfer.packed_files import PackedFile, from_tar, to_tar
 from manage.nodes.joining.messages import Interface
-from manage.nodes.remote_execution.packed_files import PackedFile, from_tar, to_tar
 
 FORMAT = 1
 """The format version. It changes only for incompatible changes, not for new fields that have defaults."""

@@ -18,11 +18,11 @@ from ipc.files.permissions import make_directory
 from ipc.system.programs import systemctl
 from manage.backups.archive import Backup, BackupOrigin, SavedFile, is_booth_file
 from manage.common.atomic_files import write_atomically
+from manage.nodes.file_transfer.packed_files import Account
 from manage.nodes.joining import node_service_control
 from manage.nodes.joining.config_file_transfer import JoinFiles, belongs_to_one_cluster
 from manage.nodes.joining.messages import File, Finding
 from manage.nodes.joining.new_node_client import roll_back_join
-from manage.nodes.remote_execution.packed_files import Account
 from manage.stack.corosync import service_control
 
 

@@ -19,9 +19,9 @@ from manage.backups.archive import Backup, SavedServices, SavedTree
 from manage.health.failover_readiness.dependencies import primitives_of
 from manage.health.failover_readiness.local_checks import check_local_node
 from manage.health.failover_readiness.node_facts import Scope
+from manage.nodes.file_transfer.file_installation import backup_directory, install
+from manage.nodes.file_transfer.packed_files import PackedFile, pack
 from manage.nodes.joining.messages import Finding, Machine
-from manage.nodes.remote_execution.file_installation import backup_directory, install
-from manage.nodes.remote_execution.packed_files import PackedFile, pack
 from manage.resources.service_files.examination import Examiner
 from manage.resources.service_files.items import Item, Question
 from manage.resources.service_files.path_rules import token_pattern

@@ -9,8 +9,8 @@ from msgspec import Struct
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.operation.cluster_services import NodeResults, selected_nodes
 from manage.cib_backend import BackendError
-from manage.nodes.remote_execution import compare_on_nodes, copy_to_nodes
-from manage.nodes.remote_execution.compare_on_nodes import FileComparison, permissions_of
+from manage.nodes.file_transfer import compare_on_nodes, copy_to_nodes
+from manage.nodes.file_transfer.compare_on_nodes import FileComparison, permissions_of
 from manage.nodes.remote_execution.run_on_nodes import is_local_node
 from manage.nodes.restarting.cluster_services import COMMAND_TIMEOUT_S
 from manage.resources.service_files import live_data

@@ -1,1 +1,1 @@
-"""Runs commands and inspections on nodes, and copies files to them, over the cluster connections or ssh."""
+"""Runs commands and inspections on nodes, over the cluster connections or ssh."""

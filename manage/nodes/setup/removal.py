@@ -30,6 +30,7 @@ from manage.drill.forecast_inputs import gather
 from manage.fencing.sbd.inspection.watchdog_fencing import refuse_loss_of_fencing
 from manage.health.node_checks.node_consistency import unused_addresses
 from manage.nodes.attributes_and_standby import delete_node_status, node_element, remove_node
+from manage.nodes.file_transfer.editing_node_files import change_file
 from manage.nodes.joining import firewalld
 from manage.nodes.joining.host_facts import addresses_of
 from manage.nodes.joining.join_checks import same_but_for_case
@@ -44,7 +45,6 @@ from manage.nodes.joining.node_removal import (
 )
 from manage.nodes.joining.remote_node_admission import remote_names
 from manage.nodes.joining.setup_steps import warn_offline_nodes
-from manage.nodes.remote_execution.editing_node_files import change_file
 from manage.nodes.remote_execution.run_on_nodes import NodeResult, command_error_text, is_local_node, run_on
 from manage.nodes.setup.leave import change_files, evacuate_node, leave_as_member, refuse_loss_of_majority
 from manage.nodes.setup.machine_state import SetupResult

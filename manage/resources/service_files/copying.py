@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from ipc import exit_codes
 from ipc.tool_error import Failure
-from manage.nodes.remote_execution.file_installation import NodeFailure, backup_directory, install
-from manage.nodes.remote_execution.packed_files import pack
+from manage.nodes.file_transfer.file_installation import NodeFailure, backup_directory, install
+from manage.nodes.file_transfer.packed_files import pack
 from manage.nodes.remote_execution.run_on_nodes import run_everywhere, script
 from manage.resources.service_files.differences import Difference
 from manage.resources.service_files.items import Item

@@ -44,7 +44,7 @@ from manage.fencing.sbd.inspection.sbd_checks import storage_outage_risks
 from manage.fencing.sbd.inspection.sbd_fence_devices import is_stopped, sbd_devices
 from manage.fencing.sbd.setup import diskless, preconditions, timing
 from manage.installation.system import sbd_unit
-from manage.nodes.remote_execution.editing_node_files import change_everywhere
+from manage.nodes.file_transfer.editing_node_files import change_everywhere
 from manage.nodes.remote_execution.run_on_nodes import (
     command_error_text,
     known_nodes,

@@ -12,8 +12,8 @@ from ipc.files.node_directories import NodeDirectories
 from manage.configuration.change.edit_configuration import edit
 from manage.fencing.sbd.inspection.sbd_fence_devices import set_option
 from manage.fencing.sbd.setup import preconditions
+from manage.nodes.file_transfer.editing_node_files import change_everywhere
 from manage.nodes.joining.node_service_control import STOP_S_MAX, UNIT
-from manage.nodes.remote_execution.editing_node_files import change_everywhere
 from manage.nodes.remote_execution.run_on_nodes import is_local_node, run_everywhere, systemctl
 from manage.nodes.restarting import preflight
 from manage.nodes.restarting.cluster_facts import member_trials

@@ -20,7 +20,7 @@ from manage.fencing.sbd.inspection import disks_and_daemons as sbd
 from manage.fencing.sbd.inspection import sbd_delays
 from manage.fencing.sbd.inspection.sbd_fence_devices import sbd_devices
 from manage.installation.system import sbd_unit
-from manage.nodes.remote_execution.editing_node_files import change_everywhere
+from manage.nodes.file_transfer.editing_node_files import change_everywhere
 from manage.nodes.remote_execution.run_on_nodes import (
     known_nodes,
     put_file,

@@ -12,7 +12,7 @@ from ipc.tool_error import Failure
 from manage.backups import restoring, service_configuration
 from manage.backups.archive import Backup, SavedServices, from_bytes, to_bytes
 from manage.configuration.editing.working_copy import WorkingCopy
-from manage.nodes.remote_execution.packed_files import pack
+from manage.nodes.file_transfer.packed_files import pack
 from manage.resources.service_files import listing
 from tests.unit.crmsh.cluster.test_backups import CIB, HERE, SMALL, directories, files_of, machine
 from tests.unit.crmsh.cluster.test_cluster_copy import ACCESS, acl, attributes

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from ipc.tool_error import Failure
-from manage.nodes.remote_execution.compare_on_nodes import compare_file, permissions_of
-from manage.nodes.remote_execution.copy_to_nodes import BYTES_MAX, copy_path
+from manage.nodes.file_transfer.compare_on_nodes import compare_file, permissions_of
+from manage.nodes.file_transfer.copy_to_nodes import BYTES_MAX, copy_path
 from manage.nodes.remote_execution.run_on_nodes import put_file
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.shell import run

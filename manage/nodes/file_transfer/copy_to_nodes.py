@@ -13,8 +13,8 @@ from pathlib import Path
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
-from manage.nodes.remote_execution.file_installation import NodeFailure, install
-from manage.nodes.remote_execution.packed_files import PackedFile, pack
+from manage.nodes.file_transfer.file_installation import NodeFailure, install
+from manage.nodes.file_transfer.packed_files import PackedFile, pack
 from manage.nodes.remote_execution.run_on_nodes import NodeResult, map_nodes
 
 BYTES_MAX = 256 << 20

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.tool_error import Failure
-from manage.nodes.remote_execution.packed_files import TAR_ATTRIBUTES, Account, PackedFile, null_separated, to_tar
+from manage.nodes.file_transfer.packed_files import TAR_ATTRIBUTES, Account, PackedFile, null_separated, to_tar
 from manage.nodes.remote_execution.run_on_nodes import (
     CHECK_LINKS,
     STDIN_BYTES_MAX,

@@ -14,7 +14,7 @@ from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
 from ipc.tool_error import Failure
 from manage.configuration.editing.text_diff import differences
-from manage.nodes.remote_execution.copy_to_nodes import owner_of
+from manage.nodes.file_transfer.copy_to_nodes import owner_of
 from manage.nodes.remote_execution.run_on_nodes import (
     STEP_S,
     NodeResult,
