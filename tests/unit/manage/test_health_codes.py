@@ -88,7 +88,9 @@ def values(expressions, found_in: list[ast.Module]) -> set[str]:
 
 def finding_codes() -> set[str]:
     """Return what the health checks pass as a finding's code, or assign to a variable named `code`."""
-    sources = modules("Finding.of(", "Problem(", "PARTLY_CHECKED, NEVER_RESET =", "NOT_RUN, UNSUPPORTED =")
+    sources = modules(
+        "Finding.of(", "Problem(", "PARTLY_CHECKED, NEVER_RESET =", "NOT_RUN, UNSUPPORTED =", "CANNOT_START ="
+    )
     found = [each for module in sources for each in arguments(module, "code", {"Finding.of": 1})]
     for module in modules("Finding.of("):
         found += [value for name, value in assignments(ast.walk(module)) if name == "code"]
