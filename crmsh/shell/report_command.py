@@ -17,9 +17,11 @@ from typing import BinaryIO, Literal
 from msgspec.structs import replace
 
 from cib.configuration import remote_nodes
+from crmsh.invocation import preferences
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Files
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
+from crmsh.tools.crm_mon import status_text
 from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
@@ -132,7 +134,14 @@ def _adapt(top: Path, nodes: list[str]) -> None:
 
 
 def _own_part(top: Path, name: str, request: ReportRequest, backend: Backend) -> list[str]:
-    part = NodeCollector(top / name, request, backend, NodeDirectories.from_environment())
+    part = NodeCollector(
+        top / name,
+        request,
+        backend,
+        NodeDirectories.from_environment(),
+        status_text=status_text,
+        preference_files=(preferences.SYSTEM_FILE, os.path.join(preferences.directory(), "crm.conf")),
+    )
     part.collect()
     return part.problems
 

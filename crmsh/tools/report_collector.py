@@ -19,8 +19,6 @@ from cib.disk.archived_versions import archived
 from cib.requests import Request
 from crmd.client import Client
 from crmd.incidents.storage import DIRECTORY, IncidentFiles
-from crmsh.invocation import preferences
-from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.programs import ProgramError, run_program
@@ -68,13 +66,27 @@ class _MaskedCib(Backend):
 
 
 class NodeCollector:
-    """Writes this node's report files to a directory. `problems` describes the items that are missing."""
+    """Writes this node's report files to a directory. `problems` describes the items that are missing.
 
-    def __init__(self, into: Path, request: ReportRequest, backend: Backend, directories: NodeDirectories) -> None:
+    The shell supplies `status_text`, which formats the status or raises Failure, and the paths of its `crm.conf` files.
+    """
+
+    def __init__(
+        self,
+        into: Path,
+        request: ReportRequest,
+        backend: Backend,
+        directories: NodeDirectories,
+        *,
+        status_text: Callable[[Backend], str],
+        preference_files: Sequence[str],
+    ) -> None:
         self._into = into
         self._request = request
         self._backend = backend
         self._directories = directories
+        self._status_text = status_text
+        self._preference_files = preference_files
         self._masking = Masking(request.patterns)
         self.problems: list[str] = []
 
@@ -93,7 +105,7 @@ class NodeCollector:
         if self._request.traces:
             self._traces()
         self._configuration_files()
-        for name in (preferences.SYSTEM_FILE, os.path.join(preferences.directory(), "crm.conf")):
+        for name in self._preference_files:
             if os.path.isfile(name):
                 self._copy(Path(name), f"crm.conf.d{os.path.abspath(name)}", self._masking.text)
         if local_corosync.is_engine():
@@ -217,7 +229,8 @@ class NodeCollector:
         (self._into / "cib.xml").write_bytes(data)
         self._write_generated("configuration.txt", lambda: configuration_text(data))
         if has_status:
-            self._write_generated("crm_mon.txt", lambda: self._masking.raw(status_text(_MaskedCib(backend, data))))
+            masked = _MaskedCib(backend, data)
+            self._write_generated("crm_mon.txt", lambda: self._masking.raw(self._status_text(masked)))
 
     def _earlier_versions(self) -> None:
         """Add the archived CIB versions from the report's time range to the report, together with the last version from
