@@ -22,7 +22,6 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.framework.json_documents import Files
 from crmsh.shell.report_arguments import COLLECTORS, PACKED, read_collection, read_request
 from crmsh.tools.crm_mon import status_text
-from crmsh.tools.report_collector import NodeCollector
 from ipc import exit_codes
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
@@ -38,6 +37,7 @@ from manage.state.history.time_formats import show_time
 from manage.support_report.agent_traces import IN_REPORT
 from manage.support_report.crmsh_format import DESCRIPTION, adapt
 from manage.support_report.log_analysis import LogAnalysis
+from manage.support_report.node_collector import NodeCollector
 from manage.support_report.remote_collection import PROBLEMS, fetch, report_progress
 from manage.support_report.report_options import ReportRequest
 from pengine.local_timezone import process_zone

@@ -30,7 +30,7 @@ def test_the_prompt_starts_without_the_parser_the_agents_or_the_cluster_protocol
 
 
 def test_completion_starts_without_the_report_collector() -> None:
-    assert not imported_by("import crmsh.shell.completion") & {"crmsh.tools.report_collector", "crmd.events"}
+    assert not imported_by("import crmsh.shell.completion") & {"manage.support_report.node_collector", "crmd.events"}
 
 
 def test_crm_mon_reads_a_file_without_the_cluster_protocol_or_the_scheduler(tmp_path: Path) -> None:

@@ -369,7 +369,7 @@ def corosync_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
         conf = f"logging {{\n{setting}\nlogfile: {log}\n}}\n"
         monkeypatch.setattr("manage.stack.corosync.local_corosync.is_engine", lambda: True)
         monkeypatch.setattr("manage.stack.corosync.local_corosync.read_text", lambda: conf)
-        monkeypatch.setattr("crmsh.tools.report_collector.OF_COROSYNC", ())
+        monkeypatch.setattr("manage.support_report.node_collector.OF_COROSYNC", ())
         monkeypatch.setattr("manage.stack.corosync.log_reading.journal", lambda *_: in_journal)
 
     return arrange
