@@ -137,7 +137,7 @@ def diff_files(session: ShellSession, arguments: list[str]) -> None:
     files = _inspect(session, name, nodes or None, source)
     lines = []
     for node, found in files.differences.items():
-        lines += [f"{node}: {_text(node, each)}" for each in summarised(found)] or [f"{node}: no differences"]
+        lines += difference_lines(node, found) or [f"{node}: no differences"]
     every = [each for node, found in files.differences.items() for each in _documents(node, found)]
     session.report(FileDifferences(files.source, every, list(files.unreached)), "\n".join(lines))
     _require_nodes(files, name)
@@ -183,8 +183,8 @@ def accept_resource_differences(session: ShellSession, arguments: list[str]) -> 
         distinct = {each.text: each for each in every}.values()
         found = [each for each in distinct if each.change != "not-checked" and not each.is_harmless]
         accepted += _documents(node, found)
-        for each in summarised(found):
-            session.out(f"{node}: {_text(node, each)}")
+        for line in difference_lines(node, found):
+            session.out(line)
     if not session.dry_run:
         for node in files.differences:
             accept_differences(session.backend, files, node)
@@ -241,8 +241,8 @@ def copy_resource_files(session: ShellSession, arguments: list[str]) -> None:
         session.info(f"the files of '{name}' are already equal on {', '.join((files.source, *plans))}")
     session.report(result)
     for node, plan in plans.items():
-        for each in summarised(plan.remaining):
-            session.warning(f"{node}: {_text(node, each)}")
+        for line in difference_lines(node, plan.remaining):
+            session.warning(line)
     _require_nodes(files, name)
     unexamined = (each.node for each in result.remaining if (each.kind, each.change) == ("content", "not-checked"))
     if skipped := dict.fromkeys(unexamined):
@@ -310,6 +310,19 @@ def _documents(node: str, found: Sequence[Difference]) -> list[FileDifference]:
         FileDifference(node, printable(each.name), each.aspect or each.item.kind, each.change, _text(node, each))
         for each in found
     ]
+
+
+def difference_lines(node: str, found: Sequence[Difference]) -> list[str]:
+    """Format a node's differences. The entries of one data directory share a line."""
+    groups: dict[Item | int, list[Difference]] = {}
+    for position, each in enumerate(summarised(found)):
+        is_data_entry = (each.item.kind, each.change) == ("data", "permissions") and each.name != each.item.name
+        groups.setdefault(each.item if is_data_entry else position, []).append(each)
+    lines = []
+    for first, *others in groups.values():
+        more = f", and {len(others)} more of {printable(first.item.name)} differ likewise" if others else ""
+        lines.append(f"{node}: {_text(node, first)}{more}")
+    return lines
 
 
 def _text(node: str, difference: Difference) -> str:

@@ -103,21 +103,17 @@ def summarised(differences: Iterable[Difference]) -> list[Difference]:
 
 
 def _compare_paths(item: Item, active: str, there: Examined, here: Examined) -> Iterator[Difference]:
-    entries = []
     for key, wanted in sorted(there.states.items()):
         path, state = os.fsdecode(key), here.states.get(key)
         if item.kind == "data" and path != item.name:
             if state is not None and (text := _data_entry_problem(path, wanted, state)):
-                entries.append(Difference(item, path, "permissions", text))
+                yield Difference(item, path, "permissions", text)
         elif item.kind == "data" and item.is_guess and (state is None or state.value == DIRECTORY):
             continue
         elif state is None:
             yield Difference(item, path, "missing", f"{path} is missing", wanted.value != "network filesystem")
         elif difference := _compare_file(item, path, active, wanted, state):
             yield _judged(difference, wanted, state)
-    for first in entries[:1]:
-        more = f", and {len(entries) - 1} more of {item.name} differ likewise" if entries[1:] else ""
-        yield first._replace(text=first.text + more)
     # Outside /etc, an extra file may be data from the time when the node was active, so it is never removed.
     is_loaded = item.name.startswith("/etc/")
     for key in sorted(here.states.keys() - there.states.keys()) if item.kind == "content" else ():

@@ -9,6 +9,7 @@ from functools import partial
 
 import pytest
 
+from crmsh.levels.resources.resource_files import difference_lines
 from ipc.tool_error import Failure
 from manage.resources.service_files import collection, data_directories, examination, listing, packages, path_rules
 from manage.resources.service_files.copying import copy_files, plan_copy
@@ -356,6 +357,18 @@ def test_only_the_entries_of_a_directory_that_systemd_creates_are_compared():
     assert compare([item], "n1", _with_parents(active), _with_parents(), shares_files=False) == []
     (found,) = compare([item], "n1", _with_parents(active), _with_parents(passive), shares_files=False)
     assert found.text == "/var/log/shop/out belongs to root, not to shop"
+
+
+def test_each_entry_of_a_data_directory_is_a_difference_and_only_the_text_is_shortened():
+    item, paths = Item("data", "/var/log/shop", user="shop"), [f"/var/log/shop/{name}" for name in "abc"]
+
+    def owned_by(user):
+        entries = {path.encode(): State("", user) for path in paths}
+        return _with_parents({item: Examined({b"/var/log/shop": State("directory", "shop")} | entries)})
+
+    found = compare([item], "n1", owned_by("shop"), owned_by("root"), shares_files=False)
+    assert [each.text for each in found] == [f"{path} belongs to root, not to shop" for path in paths]
+    assert difference_lines("n2", found) == [f"n2: {found[0].text}, and 2 more of /var/log/shop differ likewise"]
 
 
 def test_a_unit_s_state_directory_cannot_be_declared_as_read_only(app, tmp_path):
