@@ -49,7 +49,10 @@ from stonith.unfenceable_nodes import nodes_without_fencing
 PAIRS_UP_TO = 8
 """The largest cluster for which pairs of nodes are simulated by default. 32 nodes have 496 pairs."""
 EXPLAINED_MAX = 5
-"""The maximum number of unrecovered services per scenario for which the cause is determined."""
+"""The maximum number of unrecovered services per scenario for which the cause is determined.
+
+Each explanation reads the scores of all resources, so explaining every service would take quadratic time.
+"""
 LEVELS = (WRONG, RISK, WELL)
 
 Trouble = tuple[str, Remedy]
@@ -90,6 +93,8 @@ class Fate(Struct, frozen=True):
     """The predicted host of each bundle node in `after`."""
     kept: tuple[str, ...] = ()
     """The nodes in `after` on which the service runs without interruption."""
+    is_why_omitted: bool = False
+    """Whether `why` is empty because the drill explains only five services per scenario."""
 
 
 class Loss(Struct, frozen=True):
@@ -452,7 +457,7 @@ class Forecaster:
             if part is not None and not ways:
                 ways = [advise(f"Find out what keeps {part.name} off the other nodes", "crm explain", part.name)]
             mends += ways
-            yield replace(fate, why=why)
+            yield replace(fate, why=why, is_why_omitted=not fate.after and fate.service not in parts)
 
     def _why_unpromoted(self, part: ServicePart, ending: SimulationResult) -> tuple[str, list[Remedy]] | None:
         """Explain why no surviving instance of a resource can be promoted, and suggest a fix.

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ipc.text.formatting import align_columns
 from manage.common.durations import human_duration
-from manage.drill.failover_forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
+from manage.drill.failover_forecast import EXPLAINED_MAX, Arrival, Fate, Forecast, Loss, abbreviated_list
 from manage.health.findings.health_finding import RISK, SEVERITIES, WELL, WRONG
 from manage.resources.replication.replica_sync_state import Sync
 
@@ -69,7 +69,9 @@ def reasons(loss: Loss) -> list[str]:
     """Return the problems and risks of a failure scenario."""
     untried = (f"{each.resource} on {each.node}" for fate in loss.fates for each in fate.arrivals if not each.last_at)
     never = abbreviated_list(dict.fromkeys(untried))
-    whys = (f"{each.service}: {each.why}" for each in loss.fates if each.why)
+    whys = [f"{each.service}: {each.why}" for each in loss.fates if each.why]
+    if unexplained := abbreviated_list(each.service for each in loss.fates if each.is_why_omitted):
+        whys.append(f"{unexplained}: not explained, because the drill explains {EXPLAINED_MAX} services per scenario")
     return [*loss.remarks, *whys, *([f"never started or promoted on the failover node: {never}"] if never else [])]
 
 

@@ -96,6 +96,15 @@ def test_the_worst_scenario_is_listed_first_with_advice(pair):
     assert (device.title, device.level) == ("device fence", "risk")
 
 
+def test_services_beyond_the_limit_of_explanations_are_marked():
+    rules = "".join(f'<rsc_location id="no-{name}" rsc="{name}" node="n1" score="-INFINITY"/>' for name in "abcdefg")
+    configured = constrained(cib(*map(dummy, "abcdefg"), stonith=True, nodes=("n1", "n2")), rules)
+    document = document_of(running_cluster("n1", "n2", cib=configured))
+    loss = Forecaster(document, Evidence(), NOW).predict_node_loss("n2")
+    assert [(bool(each.why), each.is_why_omitted) for each in loss.fates] == [(True, False)] * 5 + [(False, True)] * 2
+    assert forecast_output.reasons(loss)[-1].startswith("f, g: not explained")
+
+
 def test_downtime_is_estimated_from_earlier_starts(pair):
     seen = Evidence(starts=(Starts(1, [Timed("a", "n2", "start", NOW - 7200, 3000)]),), deadtime_ms=2000)
     loss = Forecaster(pair.copy(), seen, NOW).predict_node_loss("n1")
