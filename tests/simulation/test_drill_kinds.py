@@ -34,6 +34,7 @@ def test_a_replica_that_changes_hosts_does_not_inherit_the_evidence_of_its_name(
         "unknown",
     )
     assert (verified.unverified, "replicas are in sync (db)" in verified.assured) == ((), True)
+    assert (verified.in_sync, sorted(verified.online)) == (("db",), sorted((primary, standby, spare)))
 
     site.replace("constraints", location(standby, "-INFINITY") + location(spare, "1"))
     site.run(2000)

@@ -49,6 +49,10 @@ class Readiness(Struct, frozen=True):
     unverified: tuple[str, ...] = ()
     """The promotions for which there is no evidence that the instance is in sync. They require force."""
     replicas: tuple[Replica, ...] = ()
+    online: tuple[str, ...] = ()
+    """All online nodes. `assured` abbreviates this list and the next."""
+    in_sync: tuple[str, ...] = ()
+    """The resources whose replicas are in sync."""
 
 
 def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices: Iterable[str], now: int) -> bool:
@@ -130,7 +134,10 @@ def node_readiness(
         *(f"fencing device {name} is stopped and will not be used" for name in (test.stopped if test else ())),
     ]
     distinct = tuple(dict.fromkeys(objections))
-    return Readiness(loss, services, distinct, tuple(assured), tuple(remarks), unverified, tuple(present.replicas))
+    return Readiness(
+        loss, services, distinct, tuple(assured), tuple(remarks), unverified, tuple(present.replicas),
+        online=tuple(present.nodes), in_sync=tuple(replicas),
+    )  # fmt: skip
 
 
 def loss_objections(present: Forecaster, loss: Loss, kind: Kind, node: str) -> Iterator[str]:
@@ -183,7 +190,7 @@ def _node_objections(cluster: Cluster, node: Node, *, is_heeded: bool, accepts_s
 def unmanaged_objections(cluster: Cluster, node: Node) -> Iterator[str]:
     """Describe the resources on a node that the cluster would not recover."""
     if alone := [each.base_id for each in _primitives(cluster) if node in each.found.running_on and not each.managed]:
-        yield f"{abbreviated_list(alone)} on {node.name} is unmanaged and would not fail over"
+        yield f"{', '.join(alone)} on {node.name} is unmanaged and would not fail over"
 
 
 def _is_missing(node: Node) -> bool:

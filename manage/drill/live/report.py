@@ -112,6 +112,10 @@ class Report(Struct, frozen=True):
     unverified: tuple[str, ...] = ()
     """The promotions that were forced without evidence that the instance was in sync."""
     incident_steps: tuple[Step, ...] = ()
+    online: tuple[str, ...] = ()
+    """All nodes that were online before the drill. `assured` abbreviates this list and the next."""
+    in_sync: tuple[str, ...] = ()
+    """The resources whose replicas were in sync before the drill."""
 
 
 def report(
@@ -159,6 +163,7 @@ def report(
         tuple(rows), tuple(clients), plan.questions.unasked,
         None if incidents is None else tuple(describe_incident(each, now) for each in incidents), course.is_undone,
         plan.readiness.unverified, tuple(step for each in incidents or () for step in each.steps),
+        online=plan.readiness.online, in_sync=plan.readiness.in_sync,
     )  # fmt: skip
 
 
