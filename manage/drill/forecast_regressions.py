@@ -19,6 +19,7 @@ from cib.document import Document
 from cib.values.attribute_names import FAIL_COUNT, FailureName
 from cib.values.version import ConfigurationVersion
 from crmd.incidents.last_drill_result import DrillAnswer, Drilled
+from ipc.text.formatting import abbreviated
 from ipc.tool_error import Failure
 from manage.common.durations import human_duration
 from manage.drill import forecast_output
@@ -37,6 +38,7 @@ from pengine.local_timezone import process_zone
 
 TRACED_MAX = 3
 """The maximum number of regressions whose cause is determined, starting with the worst."""
+UNTRACED = f"not determined, because the drill traces only the {TRACED_MAX} worst regressions"
 SLOWER_TIMES, SLOWER_MS = 2, 30_000
 """A longer downtime is a regression if it has grown by at least this factor and this amount."""
 
@@ -115,7 +117,9 @@ class NightlyDrill:
         self._traced = worse[:TRACED_MAX]
         for loss in worse:
             key, was = key_of(loss), earlier.get(key_of(loss))
-            cause = self._cause(key, was, before, kept) if before is not None and loss in self._traced else ""
+            cause = ""
+            if before is not None:
+                cause = self._cause(key, was, before, kept) if loss in self._traced else UNTRACED
             answers[key] = replace(answers[key], worse_at=self._now, how=describe_regression(loss, was), cause=cause)
         told = [(each.title, answers[key_of(each)]) for each in worse]
         about = worse[0].names[0] if worse and worse[0].kind in ("node", "pair") else node
@@ -200,7 +204,7 @@ def describe_regression(loss: Loss, before: DrillAnswer | None) -> str:
     if before is not None and _is_slower(now, before) and (now.level, now.remarks) == (before.level, before.remarks):
         times = (human_duration(round(each.away_ms / 1000)) for each in (now, before))
         return "would cause about {} of downtime instead of {}".format(*times)
-    return f"is a risk ({'; '.join(reasons[:2])})"
+    return f"is a risk ({'; '.join(abbreviated(reasons, 2, 'more reasons'))})"
 
 
 def _change(before: ArchivedVersion, after: ArchivedVersion) -> str:

@@ -59,6 +59,12 @@ def test_the_responsible_change_is_identified_among_several(running, tmp_path, g
     assert not any(each.cause for each in night(documents[0], third).answers)
 
 
+def test_a_regression_beyond_the_limit_says_that_its_cause_was_not_determined(running, monkeypatch):
+    monkeypatch.setattr("manage.drill.forecast_regressions.TRACED_MAX", 0)
+    second = night(version(running, 101, BAN.format("ban", "-INFINITY")), night(version(running, 100)))
+    assert second.answers[0].cause.startswith("not determined")
+
+
 def test_an_unrelated_change_is_not_blamed(running, tmp_path):
     documents = [version(running, 100), version(running, 101, BAN.format("harmless", "0"))]
     first, other = night(documents[0]), "n2" if running[0] == "n1" else "n1"
