@@ -39,7 +39,7 @@ _FORCE = advise(
 
 
 class Progress(Struct, frozen=True):
-    """The state of a rolling restart. Only root on the coordinator gets `done`, `pending`, `problem` and `events`."""
+    """The state of a rolling restart. Only root on the coordinator gets the lists and `problem`."""
 
     state: Literal["none", "planned", "running", "stopped", "finished", "aborted"]
     coordinator: str = ""
@@ -56,6 +56,9 @@ class Progress(Struct, frozen=True):
     events: tuple[Event, ...] = ()
     plan: tuple[NodePlan, ...] = ()
     """The nodes in their planned order. Only a dry run reports them."""
+    affected: dict[str, tuple[str, ...]] = {}
+    """The complete lists that `problem` and the events abbreviate, as last observed: services that are `down` or
+    `unknown`, resources with a `missing` instance, and `unsynced` replicas. Empty lists are omitted."""
 
 
 def plan(
@@ -202,7 +205,9 @@ def local_progress() -> tuple[str, Progress]:
         run.state, run.problem = "stopped", f"the coordinator process has exited. See {service.log_location()}"
     node, step = (run.node, run.phase) if run.pending else ("", "")
     done, pending = tuple(run.done), tuple(run.pending)
-    return run.key, Progress(run.state, run.coordinator, node, step, done, pending, run.problem, tuple(run.events))
+    return run.key, Progress(
+        run.state, run.coordinator, node, step, done, pending, run.problem, tuple(run.events), affected=run.affected
+    )
 
 
 def progress(backend: Backend, *, is_privileged: bool) -> tuple[str, Progress]:

@@ -21,7 +21,7 @@ from manage.health.findings.health_finding import RISK, WRONG
 from manage.installation.upgrade_check.on_nodes import obstacles
 from manage.nodes.rolling_restart import checks, maintenance, node_jobs, run_state, service
 from manage.nodes.rolling_restart.run_state import Event, Run, State
-from manage.nodes.rolling_restart.steps import Act, Job, Observation, decide, next_phase
+from manage.nodes.rolling_restart.steps import Act, Job, Observation, affected_names, decide, next_phase
 from manage.procedures import rolling_restart_record as record
 from manage.state.status.model import ClusterStatus
 from manage.state.status.node_patching import AWAY, patching_step
@@ -80,6 +80,8 @@ class Coordinator:
         except Failure:
             seen = None
             self._reconnect()
+        if seen is not None:
+            run.affected = affected_names(run, seen)
         act, reason = decide(run, seen, job)
         try:
             self._perform(act, reason)

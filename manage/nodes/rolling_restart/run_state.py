@@ -70,6 +70,8 @@ class Run(msgspec.Struct, kw_only=True):
     known_failures: frozenset[tuple[str, str, str]] = frozenset()
     known_fencings: frozenset[FenceRecord] = frozenset()
     events: list[Event] = []
+    affected: dict[str, tuple[str, ...]] = {}
+    """The `affected_names` of the last observation. The events abbreviate them to keep this file small."""
 
     @property
     def node(self) -> str:

@@ -152,10 +152,20 @@ def _follow_job(run: Run, seen: Observation | None, job: Job | None) -> Decision
     return None if job.exit_code == 0 else (Act.STOP_AFTER_JOB, f"{what} {result}. See {job.log} on that node")
 
 
+def affected_names(run: Run, seen: Observation) -> dict[str, tuple[str, ...]]:
+    """Return the complete lists that the reasons for waiting or stopping abbreviate. Empty lists are omitted."""
+    lists = {"down": seen.down, "unknown": seen.unmonitored, "missing": _missing(run, seen), "unsynced": seen.unsynced}
+    return {key: names for key, names in lists.items() if names}
+
+
+def _missing(run: Run, seen: Observation) -> tuple[str, ...]:
+    # A primitive without any instance is either down or was disabled by a user.
+    return tuple(name for name, count in run.instances.items() if 0 < seen.instances.get(name, 0) < count)
+
+
 def _unsettled(run: Run, seen: Observation) -> str:
     """Return why the run cannot continue yet, or an empty string."""
-    # A primitive without any instance is either down or was disabled by a user.
-    missing = [name for name, count in run.instances.items() if 0 < seen.instances.get(name, 0) < count]
+    missing = _missing(run, seen)
     is_back = run.phase in ("sync", "verify") and seen.step == BEGIN
     reasons = (
         (seen.step in (AWAY, LOST), f"{run.node} is not online"),

@@ -167,6 +167,17 @@ def test_a_run_does_not_continue_after_an_unplanned_or_late_boot(state, node, ag
     assert (state / "run.json").stat().st_mode & 0o077 == 0
 
 
+def test_the_progress_lists_every_service_that_the_problem_abbreviates(state, monkeypatch):
+    backend, down = Mock(parsed=lambda: returned_replica({})), tuple("abcde")
+    seen = replace(DRAINED, down=down, problems=("failed",), instances={"db": 3})
+    monkeypatch.setattr("manage.nodes.rolling_restart.coordinator.LiveBackend", lambda: backend)
+    monkeypatch.setattr(Coordinator, "_observe", lambda _: seen)
+    monkeypatch.setattr(control.service, "is_running", lambda: False)
+    Coordinator(replace(RUN, phase="drain", events=[run_state.Event(0, "started")]))._step()  # noqa: SLF001
+    progress = control.local_progress()[1]
+    assert (progress.problem, progress.affected) == ("a, b, c and 2 more did not fail over; failed", {"down": down})
+
+
 def test_only_fencing_during_the_run_is_a_problem(state, monkeypatch):
     backend, earlier = Mock(), FenceRecord("n1", "reboot", FencingState.SUCCESS, "n2", "n2", "power", "crmd", 100)
     backend.parsed.return_value = returned_replica({})
