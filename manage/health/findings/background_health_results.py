@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import zlib
+from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from cib.values.attribute_names import base_name
 from crmd.client import Client, ClientError
@@ -24,6 +26,8 @@ from manage.state.status.replication_status import ReplicaStatus
 NO_DC = "there is no DC"
 RESTRICTED = "the check results are available only on a cluster member, to users who may read the whole configuration"
 _FAILOVER_BYTES_MAX = 64 << 20
+_FAILOVER_BYTES_SENT = 16 << 20
+"""The size before compression above which reasons are omitted. It also fits a remote node's frames once compressed."""
 _WAIT_S = 20.0
 
 
@@ -36,8 +40,29 @@ class LiveResults(NamedTuple):
 
 
 def encode_failover(services: Sequence[ServiceFailover]) -> bytes:
-    """Encode `HealthReport.failover`. Clients poll it, and the node lists of many services compress well."""
-    return zlib.compress(msgspec.json.encode(services))
+    """Encode `HealthReport.failover`. Clients poll it, and the node lists of many services compress well.
+
+    A client discards an oversized result, and would then warn about no service at all. So if nodes lack very many
+    files, similar reasons are only counted.
+    """
+    data = msgspec.json.encode(services)
+    for most in (1000, 100, 10, 1):
+        if len(data) <= _FAILOVER_BYTES_SENT:
+            break
+        data = msgspec.json.encode([_with_fewer_reasons(each, most) for each in services])
+    return zlib.compress(data)
+
+
+def _with_fewer_reasons(service: ServiceFailover, most: int) -> ServiceFailover:
+    """Keep `most` of the reasons that differ only in their wording, so that no warning or refusal is lost."""
+    counts: Counter[tuple[object, ...]] = Counter()
+    kept = []
+    for reason in service.reasons:
+        key = (reason.effect, reason.kind, reason.resource, reason.nodes)
+        counts[key] += 1
+        if counts[key] <= most:
+            kept.append(reason)
+    return replace(service, reasons=tuple(kept), omitted_reasons=len(service.reasons) - len(kept))
 
 
 @lru_cache(maxsize=1)

@@ -64,6 +64,11 @@ class ServiceFailover(Struct, frozen=True):
     blocked: tuple[str, ...] = ()
     """The nodes that could not take over."""
     reasons: tuple[FailoverReason, ...] = ()
+    omitted_reasons: int = 0
+    """The number of further reasons that did not fit into the DC's background report.
+
+    `crm cluster health` omits none if root runs it on a member.
+    """
 
 
 def start_risks(

@@ -9,10 +9,18 @@ from msgspec.structs import replace
 from manage.health.failover_readiness.comparison import NodeComparison
 from manage.health.failover_readiness.findings import about_failover
 from manage.health.failover_readiness.node_facts import Listener, ResourceFacts
+from manage.health.findings.background_health_results import decode_failover, encode_failover
 from manage.resources.service_files import baselines, machine_facts, packages
 from manage.resources.service_files.items import UP, Examined, Item, Machine, MachineQuestion, State
 from manage.resources.service_files.setups import Setups
-from manage.state.status.failover_readiness import CERTAIN, ServiceFailover, start_risks
+from manage.state.status.failover_readiness import (
+    CERTAIN,
+    DIFFERENCE,
+    LOCAL_DATA,
+    FailoverReason,
+    ServiceFailover,
+    start_risks,
+)
 from tests.unit.manage.failover_readiness.test_readiness import SITE, assess, facts
 
 TREE = Item("content", "/etc/web")
@@ -112,6 +120,16 @@ def test_the_result_has_every_difference_and_only_the_text_is_shortened():
     assert [each.text for each in result.reasons] == [f"the package tool{n} is not installed" for n in range(9)]
     assert about_failover([result])[0].cause.endswith("tool3 is not installed; 5 more reasons")
     assert next(start_risks([result], [("web", "n2")]))[0].endswith("; 5 more reasons")
+
+
+@pytest.mark.parametrize(("services", "kept"), [(1, 5000), (60, 1000)])
+def test_the_background_report_survives_a_node_that_lacks_thousands_of_files(services, kept):
+    texts = (f"/srv/{'directory/' * 15}{number} is missing" for number in range(5000))
+    missing = tuple(FailoverReason("blocks", DIFFERENCE, text, "web", nodes=("n2",)) for text in texts)
+    data = FailoverReason("blocks", LOCAL_DATA, "/srv/mail is on the local disk of n1", "web", nodes=("n2",))
+    sent = ServiceFailover("site", "blocked", ("n1",), blocked=("n2",), reasons=(*missing, data))
+    received = replace(sent, reasons=(*missing[:kept], data), omitted_reasons=5000 - kept)
+    assert decode_failover(encode_failover([sent] * services)) == (received,) * services
 
 
 def test_local_data_is_never_ready_and_refuses_a_move():
