@@ -22,6 +22,8 @@ from manage.state.status.service_text import sentence
 
 _REASONS_MAX = 20
 _OPERATIONS_MAX = 20
+_REMEDIES_MAX = 3
+"""The number of remedies below a problem. The resource's page lists all of them."""
 
 
 def section(title: str, paragraphs: Iterable[Span | str]) -> list[Span]:
@@ -45,7 +47,7 @@ def _remedies(ways: Iterable[Way]) -> Iterator[str]:
 def _problems(problems: Iterable[Trouble]) -> Iterator[Span]:
     for each in problems:
         yield problem_line(each)
-        yield from (Span(f"    {text}") for text in (each.cause, *_remedies(each.ways)) if text)
+        yield from (Span(f"    {text}") for text in (each.cause, *_remedies(each.ways[:_REMEDIES_MAX])) if text)
 
 
 def health_page(snapshot: Snapshot) -> list[Span]:

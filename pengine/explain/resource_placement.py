@@ -288,11 +288,11 @@ class _Explainer:
             losses = [row for row in best.contributions if row.amount < 0]
             reasons = [
                 Reason(f"by-{row.source}", row.node, row.constraint, format_score(row.amount))
-                for row in sorted(gains, key=lambda row: -row.amount)[:3]
+                for row in sorted(gains, key=lambda row: -row.amount)
             ]
             reasons += [
                 Reason(f"by-{row.source}", row.node, row.constraint, format_score(row.amount))
-                for row in sorted(losses, key=lambda row: row.amount)[:3]
+                for row in sorted(losses, key=lambda row: row.amount)
                 if not reasons
             ]
             scores = f"{format_score(chosen.score or 0)}, {best.node}: {format_score(best.score or 0)}"

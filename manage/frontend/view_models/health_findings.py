@@ -21,8 +21,6 @@ from manage.state.status.stopped_resources import listed
 
 HEALTHY = "Cluster is healthy"
 INCOMPLETE = "No problem was found, but some checks were not run"
-_WAYS_MAX = 3
-"""The maximum number of remedies per finding. The resource's page lists all of them."""
 
 
 class Trouble(Struct, frozen=True):
@@ -140,7 +138,7 @@ def _trouble(snapshot: Snapshot, finding: Finding, names: set[str], waiting: set
     ways = [remedy_view(snapshot, finding.remedy)] if finding.remedy is not None else []
     ways = [each for each in ways if each.resource not in finding.resources]  # These already have links.
     if not ways and finding.level == WRONG and finding.resources and not finding.is_mending:
-        ways = [remedy_view(snapshot, each) for each in snapshot.remedies(finding.resources[0])[:_WAYS_MAX]]
+        ways = [remedy_view(snapshot, each) for each in snapshot.remedies(finding.resources[0])]
     failed = [one.last_change or 0 for one in snapshot.brief_status.failures if one.resource in finding.resources[:1]]
     is_about_state = finding.check in ("nodes", "resources", "failures")
     return Trouble(

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from cib.values.scalars import format_score
 from ipc import exit_codes
 from ipc.status_notices import Notices, claim_notices
+from ipc.text.formatting import abbreviated
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.suggested_fix import Remedy
@@ -61,6 +62,8 @@ _OBVIOUS = frozenset(
      "clear_failcount"}
 )  # fmt: skip
 """The reasons for an action that only restate the action."""
+_SCORES_MAX = 3
+"""The number of score contributions that a sentence names."""
 _ADVICE = "To change it: "
 _UNCLEAN = ("unclean", "unclean-fenced")
 
@@ -268,9 +271,12 @@ def describe_reasons(reasons: list[Reason], identifier: str) -> str:
         by_relevance = sorted(rest, key=lambda each: each.kind not in FAILURE_KINDS)
         return describe_by_node(by_relevance, identifier) or "there is no node that could run it"
     text = cause(lead, identifier)
+    others = [cause(reason, identifier) for reason in rest if not reason.kind.startswith("by-")]
+    scores = [cause(reason, identifier) for reason in rest if reason.kind.startswith("by-")]
+    others += abbreviated(scores, _SCORES_MAX)
     if lead.kind == "highest" and rest:
-        return f"{text}: {', '.join(cause(reason, identifier) for reason in rest)}"
-    return "; ".join([text, *(cause(reason, identifier) for reason in rest)])
+        return f"{text}: {', '.join(others)}"
+    return "; ".join([text, *others])
 
 
 def describe_first_cause(first: FirstCause) -> str:

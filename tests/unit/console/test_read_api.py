@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from tests.unit.console.browsing import Browser
-from tests.unit.console.clusters import AT, SECRET, SICK, WELL
+from tests.unit.console.clusters import AT, SECRET, SICK, WELL, cluster, node
 
 
 def test_health_has_cause_command_and_time(tmp_path: Path) -> None:
@@ -13,6 +13,24 @@ def test_health_has_cause_command_and_time(tmp_path: Path) -> None:
     first = health["findings"][0]
     assert (health["level"], first["resources"], first["last"]) == ("wrong", ["web", "job"], AT)
     assert first["ways"][0]["command"] == "crm resource cleanup web"
+
+
+def test_a_finding_has_every_remedy_and_the_page_shows_three(tmp_path: Path) -> None:
+    nodes = "".join(f'<node id="{n}" uname="n{n}"/>' for n in range(3, 6))
+    bans = "".join(f'<rsc_location id="l{n}" rsc="web" node="n{n}" score="-INFINITY"/>' for n in range(1, 6))
+    document = cluster("".join(map(node, range(1, 6)))).replace("</nodes>", f"{nodes}</nodes>")
+    browser = Browser(tmp_path / "cib.xml", document.replace("<constraints>", f"<constraints>{bans}"))
+    commands = [each["command"] for each in browser.get("/api/v1/health").json()["findings"][0]["ways"]]
+    page = browser.get("/").text
+    assert [each in page for each in commands] == [True] * 3 + [False] * 2
+
+
+def test_an_explanation_has_every_score_and_its_sentence_names_three(tmp_path: Path) -> None:
+    rules = "".join(f'<rsc_location id="l{n}" rsc="web" node="n2" score="500"/>' for n in range(5))
+    browser = Browser(tmp_path / "cib.xml", WELL.replace("<constraints>", f"<constraints>{rules}"))
+    told = browser.get("/api/v1/resources/web/explanation").json()
+    assert [each["kind"] for each in told["explanation"]["parts"][0]["causes"]] == ["highest", *["by-location"] * 5]
+    assert told["lines"][0].endswith("+500 location l2, 2 more.")
 
 
 def test_explanation_has_structured_data_and_text(tmp_path: Path) -> None:
