@@ -21,7 +21,7 @@ from console.web.error_responses import API, problem
 from console.web.page_layout_context import Head
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import render
-from console.what_if.drill_results import Losses, losses
+from console.what_if.drill_results import Losses, losses, page_rows
 from crmd.incidents.last_drill_result import Drilled, newest_drill
 from crmd.incidents.operation_timings import Starts
 from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
@@ -70,6 +70,7 @@ class DrillRoutes:
             nightly = EffectiveOptions(cluster_options(snapshot.reading.document).values).text("drill-time")
             values = {"found": found, "again": not is_fresh, "nightly": nightly}
             words = {
+                "page_rows": page_rows,
                 "cells": forecast_output.cells,
                 "service_cells": forecast_output.service_cells,
                 "alarming_columns": forecast_output.alarming_columns,

@@ -44,6 +44,13 @@ class Losses(Struct, frozen=True):
     """The time of the last nightly drill, or 0 if unknown."""
 
 
+def page_rows(found: Losses) -> list[LossRow]:
+    """Return the rows of the page's table, in which harmless losses of fence devices share a row."""
+    rows = {key_of(each.loss): each for each in found.rows}
+    shown = forecast_output.table_rows([each.loss for each in found.rows])
+    return [rows.get(key_of(each)) or LossRow(each.title, each, ()) for each in shown]
+
+
 def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | None) -> Losses:
     """Simulate each failure scenario of the drill and return the predicted results.
 

@@ -124,6 +124,8 @@ class Loss(Struct, frozen=True):
     @property
     def title(self) -> str:
         """The name of the scenario, such as `n1`, `n1 + n2` or `link eth0`."""
+        if self.kind == "device" and self.names[1:]:  # A row of `forecast_output.table_rows`
+            return f"any of {len(self.names)} devices"
         return " + ".join(self.names) if self.kind in ("node", "pair") else f"{self.kind} {self.names[0]}"
 
     @property

@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
+from msgspec.structs import replace
+
 from ipc.text.formatting import align_columns
 from manage.common.durations import human_duration
 from manage.drill.failover_forecast import EXPLAINED_MAX, Arrival, Fate, Forecast, Loss, abbreviated_list
@@ -17,6 +19,25 @@ CERTAIN = (
     "the 'outcome' column is computed by the scheduler; the columns after it are based on past observations "
     "of the cluster"
 )
+
+
+def table_rows(losses: Sequence[Loss]) -> list[Loss]:
+    """Return the scenarios for a table, in which the fence devices whose loss has no effect share a row.
+
+    Tested and untested devices stay apart. A shared row shows the time of the oldest test.
+    """
+    groups: dict[str | int, list[Loss]] = {}
+    for position, loss in enumerate(losses):
+        is_harmless_device = loss.kind == "device" and loss.level == WELL and not (loss.fates or loss.remarks)
+        groups.setdefault(loss.device if is_harmless_device else position, []).append(loss)
+    return [
+        replace(
+            group[0],
+            names=tuple(name for each in group for name in each.names),
+            device_at=min(each.device_at for each in group),
+        )
+        for group in groups.values()
+    ]
 
 
 def cells(loss: Loss, now: int) -> tuple[str, ...]:
@@ -97,13 +118,14 @@ def verdict(forecast: Forecast) -> tuple[str, str]:
 
 
 def table(forecast: Forecast) -> Iterator[str]:
-    """Yield the verdict, and a table with one row per failure scenario, each followed by its problems and advice."""
+    """Yield the verdict, and a table of the failure scenarios, each followed by its problems and advice."""
     omitted = f" Not simulated, because down or not monitored: {abbreviated_list(forecast.omitted)}."
     yield f"{verdict(forecast)[1]}.{omitted if forecast.omitted else ''}"
     yield ""
-    head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in forecast.losses)])
+    losses = table_rows(forecast.losses)
+    head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in losses)])
     yield head
-    for loss, row in zip(forecast.losses, rows, strict=True):
+    for loss, row in zip(losses, rows, strict=True):
         yield row
         yield from _below(loss)
     yield ""

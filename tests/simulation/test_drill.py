@@ -16,7 +16,7 @@ from heartbeat.messages import NO_QUORUM, LinkStatus, Status
 from lab.simulator.fence_devices import METADATA
 from lab.simulator.scenario import GUEST
 from manage.drill import forecast_output
-from manage.drill.failover_forecast import Forecaster
+from manage.drill.failover_forecast import Forecast, Forecaster, Loss
 from manage.drill.fencing_reset import measurement_of
 from manage.drill.forecast_inputs import Evidence, with_fence_agent
 from manage.drill.quorum import Votes, corosync_votes
@@ -103,6 +103,14 @@ def test_services_beyond_the_limit_of_explanations_are_marked():
     loss = Forecaster(document, Evidence(), NOW).predict_node_loss("n2")
     assert [(bool(each.why), each.is_why_omitted) for each in loss.fates] == [(True, False)] * 5 + [(False, True)] * 2
     assert forecast_output.reasons(loss)[-1].startswith("f, g: not explained")
+
+
+def test_harmless_device_losses_share_a_row_of_the_text():
+    tested = [Loss("device", (f"bmc{n}",), "well", device="answered", device_at=NOW - 3600 * n) for n in (1, 2, 3)]
+    others = Loss("device", ("pdu",), "risk", device="answered"), Loss("device", ("new",), "well", device="not asked")
+    rows = list(forecast_output.table(Forecast("0.1.0", NOW, (*others, *tested), 0, ())))[3:-2]
+    assert [each.split("  ")[0] for each in rows] == ["device pdu", "device new", "any of 3 devices"]
+    assert rows[-1].endswith("answered 3 h ago")
 
 
 def test_downtime_is_estimated_from_earlier_starts(pair):

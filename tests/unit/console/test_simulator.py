@@ -71,6 +71,14 @@ def test_invalid_events_are_rejected(tmp_path: Path, step: dict[str, str], statu
     assert page.status_code in (400, 404)
 
 
+def test_harmless_device_losses_share_a_row_of_the_page_but_not_of_the_api(tmp_path: Path) -> None:
+    device = WELL[WELL.index('<primitive id="power"') : WELL.index('<primitive id="web"')]
+    browser = Browser(tmp_path / "cib.xml", WELL.replace(device, device + device.replace("power", "spare")))
+    assert {"device power", "device spare"} < {row["title"] for row in browser.get("/api/v1/drill").json()["rows"]}
+    page = words(browser.get("/drill").text)
+    assert ("any of 2 devices" in page, "device spare" in page) == (True, False)
+
+
 def test_the_drill_follows_cib_changes(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     assert 'href="/drill"' in browser.get("/what-if").text
