@@ -9,7 +9,7 @@ from vulture import Vulture
 
 from tests.run import CODE, ROOT
 
-SOURCE = [name for name in (*CODE, "schemas", "bench") if name != "tests"]
+SOURCE = [name for name in (*CODE, "schemas", "bench", "tests/drivers") if name != "tests"]
 FOR_LIBRARIES = {
     "_", "_print_message", "bottom_toolbar", "complete_event", "fullname", "get_code", "lex", "lex_document",
     "linkname", "max_size", "num_tickets", "optionxform", "readall", "should_exit", "__getattr__", "DOCUMENTATION",
@@ -45,7 +45,7 @@ def named_in_texts():
 @pytest.mark.slow
 def test_all_names_are_used():
     vulture = Vulture()
-    vulture.scavenge([str(ROOT / name) for name in (*SOURCE, "tests", "packages")])
+    vulture.scavenge([str(ROOT / name) for name in (*CODE, "schemas", "bench", "packages")])
     known = named_in_texts() | FOR_LIBRARIES | FOR_OTHERS | FOR_RELEASED_NODES
     json_keys = set((ROOT / "tests/unit/crmsh/json_keys.txt").read_text().split())  # read by users' programs
     unused = [
