@@ -31,7 +31,7 @@ from manage.cib_backend import Backend, BackendError
 from manage.common.option_parser import UsageError
 from manage.common.temporary_directory import WorkingDirectory, remove_abandoned
 from manage.nodes.remote_execution.run_on_nodes import known_nodes
-from manage.state.history.log_files import entries_between, merged
+from manage.state.history.log_files import entries_between, merge_by_time
 from manage.state.history.log_locations import open_source
 from manage.state.history.time_formats import show_time
 from manage.support_report.agent_traces import IN_REPORT
@@ -176,7 +176,9 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
         return [*lines, "There are no logs."]
     findings = LogAnalysis(zone, request.looked_for)
     since, until = request.since, request.until
-    findings.read(merged(entries_between(n.log, n.name, since, until, n.zone) for n in nodes if n.log is not None))
+    findings.read(
+        merge_by_time(entries_between(n.log, n.name, since, until, n.zone) for n in nodes if n.log is not None)
+    )
     return [*lines, *findings.lines(), *_differing(top, [node.name for node in nodes])]
 
 

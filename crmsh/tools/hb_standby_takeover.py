@@ -15,7 +15,7 @@ from ipc.tool_error import Failure
 from manage.cib_backend import own_name
 from manage.configuration.change.edit_configuration import edit, read_copy
 from manage.configuration.editing.working_copy import WorkingCopy
-from manage.resources.operations.heartbeat_takeover import Share, give_away, held, take_over
+from manage.resources.operations.heartbeat_takeover import Share, give_away, held_resources, take_over
 
 Move = Callable[[WorkingCopy, Share, str], list[str]]
 
@@ -56,7 +56,7 @@ def share_held() -> str:
     Raise BackendError on error.
     """
     backend = live_backend()
-    return held(read_copy(backend), own_name(backend))
+    return held_resources(read_copy(backend), own_name(backend))
 
 
 def _move(call: ToolCall, change: Move, *, is_told: bool) -> int:

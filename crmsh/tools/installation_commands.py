@@ -65,12 +65,18 @@ def main_uninstall(argv: list[str] | None = None) -> int:
 
 def main_place(argv: list[str] | None = None) -> int:
     """Run `pacekeeper place`."""
-    return run(PLACE, argv, lambda call: _apply_and_report(call, system_setup.claim, "file was moved aside"))
+    return run(
+        PLACE, argv, lambda call: _apply_and_report(call, system_setup.claim_commands_and_units, "file was moved aside")
+    )
 
 
 def main_take_back(argv: list[str] | None = None) -> int:
     """Run `pacekeeper take-back`."""
-    return run(TAKE_BACK, argv, lambda call: _apply_and_report(call, system_setup.release, "file was restored"))
+    return run(
+        TAKE_BACK,
+        argv,
+        lambda call: _apply_and_report(call, system_setup.release_commands_and_units, "file was restored"),
+    )
 
 
 def _install(call: ToolCall) -> int:

@@ -35,14 +35,14 @@ def run_in_background(backend: Backend, *, with_problems: bool) -> HealthRun:
     results = run_live_checks(backend, status, data, is_for_root=False)
     with suppress(Failure):  # The findings are still valid, and the next run repeats the write.
         publish_readiness(backend, status, results.failover)
-    live = [published(each, started) for each in results.findings]
+    live = [finding_for_clients(each, started) for each in results.findings]
     found = assess(backend, status, data, live) if with_problems else []
     problems = tuple(problem_of(each) for each in found if each.is_notable)
     replication = msgspec.json.encode(results.replication)
     return HealthRun(msgspec.json.encode(live), problems, encode_failover(results.failover), replication)
 
 
-def published(finding: Finding, checked_at: int) -> Finding:
+def finding_for_clients(finding: Finding, checked_at: int) -> Finding:
     """Return a health finding for display to clients: add the check time and remove text quoted from
     protected files.
     """

@@ -26,7 +26,7 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
     given = parse_options(f"adopt [{KEEP}] [--back] [-y]", arguments)
     if given.has("--back"):
         _roll_back(session)
-    elif not heartbeat_control.runs():
+    elif not heartbeat_control.is_running():
         pacemaker_procedure.migrate(session, partial(_print_summary, session), keeps_corosync=given.has(KEEP))
     elif given.has(KEEP):
         raise CommandError(

@@ -76,7 +76,7 @@ class Context(Struct):
         return [node.get("uname", "") for node in nodes]
 
 
-def present(**values: str) -> dict[str, str]:
+def nonempty_attributes(**values: str) -> dict[str, str]:
     """Build a dictionary of XML attributes from keyword arguments, omitting empty values.
 
     Underscores in names become hyphens, except that a trailing underscore is dropped, as in `class_`.

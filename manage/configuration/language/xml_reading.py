@@ -35,7 +35,7 @@ def check_values(element: Element) -> None:
                 raise NotExpressible(f"{tag_of(each)}@{name}")
 
 
-def only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
+def require_only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
     """Check that an XML element has only the attributes in `names`, only children with the given `tags`, and no text.
 
     Raises NotExpressible otherwise.

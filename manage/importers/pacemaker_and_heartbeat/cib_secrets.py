@@ -50,7 +50,7 @@ def our_files(values: Values) -> list[File]:
     return [File("state", f"{_OURS}/{name}", value + b"\n", 0o600) for name, value in values.items()]
 
 
-def missing(document: Document, values: Values) -> Iterator[str]:
+def missing_secret_warnings(document: Document, values: Values) -> Iterator[str]:
     """Yield a warning for each secret parameter that has no value on this node."""
     for primitive in document.root.iterfind("configuration/resources//primitive"):
         for pair in primitive.iterfind(f"instance_attributes/nvpair[@value='{MARK}']"):

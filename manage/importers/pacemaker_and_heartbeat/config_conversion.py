@@ -45,7 +45,7 @@ def our_cib(theirs: Document) -> bytes:
     document = theirs.copy()
     noted = {node.id: transferable_attributes(theirs, node.id) for node in nodes(theirs)}
     requests = [without_option(name) for name in PACEMAKER_OPTIONS if name in options_of(document)]
-    if pacemaker_maintenance.are_in(document):
+    if pacemaker_maintenance.is_set_in(document):
         requests.append(Request("delete", xpath=pacemaker_maintenance.ALL, multiple=True))
     requests.append(set_property("maintenance-mode", "true"))
     requests += [set_node_attribute(node, OTHER_MANAGER, to_text(attributes)) for node, attributes in noted.items()]

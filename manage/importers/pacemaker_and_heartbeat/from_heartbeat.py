@@ -109,7 +109,7 @@ def inspect_cluster(directories: NodeDirectories) -> HeartbeatCluster:
         config=read.config,
         is_led_by_pacemaker=_CRM.search(path.read_text("utf-8-sig", "replace")) is not None,
         plan=plan or _without_services(read.config),
-        held=heartbeat_control.held(),
+        held=heartbeat_control.resource_status(),
         # Heartbeat still reports a node as active for a while after it has migrated.
         active=tuple(
             node
@@ -208,10 +208,10 @@ def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: Progres
         entrance.put(new)
         write_atomically(directories.state / FROM_HEARTBEAT, msgspec.json.encode(notes), 0o600)
         tell("stopping Heartbeat; the services keep running")
-        heartbeat_control.end(runs_services=classic.runs(here=True))
+        heartbeat_control.terminate(runs_services=classic.runs(here=True))
         is_ours = True
         systemd_settings.write_drop_in(settings)
-        system_setup.claim()
+        system_setup.claim_commands_and_units()
         tell("starting Pacekeeper")
         node_service_control.enable()
         node_service_control.start()
@@ -221,7 +221,7 @@ def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: Progres
             node_service_control.stop()
             _leave_systemd()
             node_service_control.enable(wanted=False)
-            system_setup.release()
+            system_setup.release_commands_and_units()
         entrance.roll_back()
         heartbeat_control.start(notes.at_boot)
         raise

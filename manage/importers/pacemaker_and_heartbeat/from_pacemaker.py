@@ -131,7 +131,7 @@ def migration_objections(theirs: PacemakerCluster) -> Iterator[Finding]:
     configuration = theirs.document.section("configuration")
     assert configuration is not None
     machine = local_node_name()
-    sbd, is_marked = pacemaker_control.sbd(), pacemaker_maintenance.are_in(theirs.document)
+    sbd, is_marked = pacemaker_control.running_sbd(), pacemaker_maintenance.is_set_in(theirs.document)
     yield from objections(theirs.corosync, configuration, machine, sbd, keeps_corosync=theirs.keeps_corosync)
     yield from deleted_remote_objections(theirs.document)
     if theirs.keeps_corosync:
@@ -186,11 +186,11 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
     pacemaker_control.set_option("maintenance-mode", "true")
     if not theirs.first:
         pacemaker_control.set_option(FIRST_NODE_OPTION, here)
-    enabled, left, keeps = pacemaker_control.enabled(), None, theirs.keeps_corosync
-    begins = not theirs.first and not pacemaker_maintenance.are_in(theirs.document)
+    enabled, left, keeps = pacemaker_control.enabled_units(), None, theirs.keeps_corosync
+    begins = not theirs.first and not pacemaker_maintenance.is_set_in(theirs.document)
     try:
         if keeps:
-            pacemaker_control.mark(theirs.document)
+            pacemaker_control.put_nodes_in_maintenance(theirs.document)
         pacemaker_control.wait_until_idle()
         # Any node that is still a member after these writes has received them.
         for finding in offline_node_objections(
@@ -202,10 +202,10 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
         write_atomically(directories.state / FROM_PACEMAKER, msgspec.json.encode(RollbackState(enabled)), 0o600)
         tell(f"stopping Pacemaker{'' if keeps else ' and Corosync'}; the services keep running")
         left = pacemaker_control.read_cib()
-        pacemaker_control.merge_status(ticket_transfer.status_with_marks(ticket_transfer.marks(left)))
+        pacemaker_control.merge_status(ticket_transfer.status_with_digests(ticket_transfer.ticket_digests(left)))
         pacemaker_control.stop(keeps_corosync=keeps)
         systemd_settings.write_drop_in(theirs.settings)
-        system_setup.claim()
+        system_setup.claim_commands_and_units()
         tell("starting Pacekeeper")
         node_service_control.enable()
         node_service_control.start()
@@ -215,12 +215,14 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
         if left is not None:
             with suppress(Failure):  # Report the original error instead.
                 _bring_tickets_back(left)
-                pacemaker_control.merge_status(ticket_transfer.status_with_marks(ticket_transfer.former_marks(left)))
+                pacemaker_control.merge_status(
+                    ticket_transfer.status_with_digests(ticket_transfer.recorded_digests(left))
+                )
         if not theirs.first:
             pacemaker_control.delete_option(FIRST_NODE_OPTION)
         if begins:
             # No node has migrated, so Pacemaker can manage the services again.
-            pacemaker_control.unmark()
+            pacemaker_control.end_node_maintenance()
             pacemaker_control.set_option(
                 "maintenance-mode", options_of(theirs.document).get("maintenance-mode", "false")
             )
@@ -338,7 +340,7 @@ def _restore_pacemaker(
         systemd_settings.remove_drop_in()
         systemd_settings.release_resource_units(to_pacemaker=cib)
         node_service_control.enable(wanted=False)
-        system_setup.release()
+        system_setup.release_commands_and_units()
         pacemaker_control.start(enabled)
 
 
@@ -361,7 +363,7 @@ def configuration_for_pacemaker(ours: Document, theirs: Document, *, is_marked: 
     ]
     requests.append(Request("delete", xpath=SAVED_PATH))
     if is_marked:
-        requests.append(Request("modify", section="nodes", xml=pacemaker_maintenance.marking(ours)))
+        requests.append(Request("modify", section="nodes", xml=pacemaker_maintenance.nodes_section_xml(ours)))
     apply_requests(document, [*requests, set_property("maintenance-mode", "true")])
     use_option_names_of(theirs.root.get("crm_feature_set", ""), document.root)
     return Document(document.root)

@@ -17,7 +17,10 @@ from ocf.lib import process_table
 
 UNIT = "heartbeat"
 LOCAL, FOREIGN, ALL, CHANGING = "local", "foreign", "all", "transition"
-"""The results of `held` other than `none`. The node holds its own haresources lines, the other node's, or both."""
+"""The results of `resource_status` other than `none`.
+
+The node holds its own haresources lines, the other node's, or both.
+"""
 _PID_FILE = Path("/run/heartbeat.pid")
 _STATUS = "/usr/bin/cl_status"
 _ENDS_S_MAX = 30.0
@@ -25,12 +28,12 @@ _SETTLES_S_MAX = 900.0
 """How long to wait for Heartbeat to acquire its services. It first waits for `initdead`, which can be long."""
 
 
-def runs() -> bool:
+def is_running() -> bool:
     """Return whether classic Heartbeat is running on this machine under systemd."""
     return bool(_processes()) and _PID_FILE.exists() and SYSTEMD.is_dir()
 
 
-def held() -> str:
+def resource_status() -> str:
     """Return the output of `cl_status rscstatus`, which says which haresources groups classic Heartbeat holds on this
     node, such as `local` or `all`.
 
@@ -49,7 +52,7 @@ def starts_at_boot() -> bool:
     return systemctl("is-enabled", UNIT, check=False).output.strip() == "enabled"
 
 
-def end(runs_services: bool) -> None:
+def terminate(runs_services: bool) -> None:
     """Terminate and disable classic Heartbeat, leaving its resources running.
 
     If this node runs any, kill Heartbeat's main process, because a normal shutdown would stop them. Killing it causes

@@ -13,7 +13,7 @@ from heartbeat.messages import Member
 from manage.importers.pacemaker_and_heartbeat.config_conversion import transferable_attributes
 
 
-def marking(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
+def marking_requests(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
     """Return the CIB requests that mark the nodes in `going` as about to change their cluster software.
 
     For a switch between the native stack and Corosync, `engine` names the new stack. For a switch to another cluster

@@ -80,22 +80,23 @@ def wait_until_idle() -> None:
     _tool("crm_resource", "--wait")
 
 
-def mark(document: Document) -> None:
+def put_nodes_in_maintenance(document: Document) -> None:
     """Set the maintenance attribute on every node in Pacemaker.
 
     Pacemaker then starts nothing during the migration, even if someone turns off the cluster-wide maintenance-mode.
     Raises Failure.
     """
-    _tool("cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_maintenance.marking(document))
+    section = pacemaker_maintenance.nodes_section_xml(document)
+    _tool("cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=section)
 
 
-def unmark() -> None:
+def end_node_maintenance() -> None:
     """Remove the per-node maintenance attributes that were set in Pacemaker for the migration. Raises Failure."""
-    if pacemaker_maintenance.are_in(read_cib()):
+    if pacemaker_maintenance.is_set_in(read_cib()):
         _tool("cibadmin", "--delete-all", "--force", "--xpath", pacemaker_maintenance.ALL)
 
 
-def sbd() -> Sbd | None:
+def running_sbd() -> Sbd | None:
     """Return the configuration of the local sbd, or None if it is not running."""
     if systemctl("is-active", "--quiet", "sbd", check=False).code:
         return None
@@ -111,7 +112,7 @@ def read_sbd(titles: str, settings: str) -> Sbd:
     return Sbd("watcher: /" in titles, will or "watcher: Pacemaker" in titles or "watcher: Cluster" in titles)
 
 
-def enabled() -> tuple[str, ...]:
+def enabled_units() -> tuple[str, ...]:
     """Return which of the pacemaker and corosync units are enabled."""
     return tuple(unit for unit in UNITS if systemctl("is-enabled", "--quiet", unit, check=False).code == 0)
 

@@ -15,7 +15,7 @@ _SET = "pacekeeper-holds-"
 ALL = f"/cib/configuration/nodes/node/instance_attributes[starts-with(@id,'{_SET}')]"
 
 
-def marking(document: Document) -> bytes:
+def nodes_section_xml(document: Document) -> bytes:
     """Return XML for the CIB's `nodes` section that puts every node in maintenance."""
     section = new_element("nodes")
     for node in document.root.iterfind("configuration/nodes/node"):
@@ -23,7 +23,7 @@ def marking(document: Document) -> bytes:
     return to_line(section).encode()
 
 
-def are_in(document: Document) -> bool:
+def is_set_in(document: Document) -> bool:
     """Return whether any node still has the maintenance attribute that was added for a migration from or to
     Pacemaker.
     """

@@ -85,7 +85,7 @@ def _transfer_tickets(context: ProcedureContext, left: Document) -> None:
             context.backend.apply(requests)
 
     try:
-        if ticket_transfer.marks(left):
+        if ticket_transfer.ticket_digests(left):
             retry(transfer, _JOINS_S_MAX, 0.5)
     except Failure as error:
         grants = tuple(f"  crm site ticket grant {shlex.quote(name)}" for name in ticket_transfer.granted(left))
@@ -135,7 +135,7 @@ def summarize(theirs: PacemakerCluster) -> MigrationSummary:
         if names:
             migrated.append(f"{what}: {', '.join(names)}")
     doubts = [each.sentence() for each in (*reports, *check_units(root))]
-    doubts += [*cib_secrets.missing(theirs.document, theirs.secrets), *theirs.settings.left]
+    doubts += [*cib_secrets.missing_secret_warnings(theirs.document, theirs.secrets), *theirs.settings.left]
     doubts += unmigrated_settings.property_warnings(theirs.document)
     of_votes = () if theirs.keeps_corosync else theirs.corosync.of_votes
     doubts += [
@@ -168,13 +168,15 @@ def _roll_back(context: ProcedureContext) -> str:
     if keeps_corosync:
         me = Member(status.node, status.generation)
         context.backend.apply(
-            migrated_node_attributes.marking(Document.from_bytes(context.backend.read()), [me]), force=True
+            migrated_node_attributes.marking_requests(Document.from_bytes(context.backend.read()), [me]), force=True
         )
     settle(context)
     # Check again: every node that is still a member after the mark was written has received it.
     _check_rollback(context, "Pacekeeper keeps running in maintenance mode")
     ours = Document.from_bytes(context.backend.read())
-    if requests := ticket_transfer.merge_requests(ticket_transfer.status_with_marks(ticket_transfer.marks(ours))):
+    if requests := ticket_transfer.merge_requests(
+        ticket_transfer.status_with_digests(ticket_transfer.ticket_digests(ours))
+    ):
         context.backend.apply(requests)
     staying = from_pacemaker.roll_back(ours, directories, context.info, keeps_corosync=keeps_corosync)
     if staying:

@@ -20,7 +20,7 @@ HANDED = "handed-over"
 """The ticket attribute that holds the digest of all other attributes at the last transfer."""
 
 
-def marks(left: Document) -> dict[str, str]:
+def ticket_digests(left: Document) -> dict[str, str]:
     """Return a digest of each geo-cluster ticket's state in the old cluster manager's CIB, keyed by ticket ID.
 
     Each node records these digests when it migrates. The next node to migrate then copies only the tickets that have
@@ -29,7 +29,7 @@ def marks(left: Document) -> dict[str, str]:
     return {ticket.id: _digest(ticket) for ticket in _with_state(left)}
 
 
-def former_marks(left: Document) -> dict[str, str]:
+def recorded_digests(left: Document) -> dict[str, str]:
     """Return the digests that record which geo-cluster ticket states had already been copied before this node began to
     migrate.
 
@@ -38,7 +38,7 @@ def former_marks(left: Document) -> dict[str, str]:
     return {ticket.id: ticket.attributes.get(HANDED, "") for ticket in _with_state(left)}
 
 
-def status_with_marks(wanted: Mapping[str, str]) -> bytes:
+def status_with_digests(wanted: Mapping[str, str]) -> bytes:
     """Return XML for the CIB status section that stores the given digest with each geo-cluster ticket.
 
     A digest records which state of the ticket has already been copied to the new cluster manager.

@@ -39,7 +39,7 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
     administrator has already diverted a command. Do the same if Pacemaker or Corosync is running, unless
     `beside_others` is set. Errors from dpkg or the file system also raise `InstallError`.
     """
-    running = [] if beside_others else pacemaker_detection.running()
+    running = [] if beside_others else pacemaker_detection.running_daemons()
     if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
         raise InstallError(
             f"other cluster software is still running on this machine ({', '.join(running)}). Stop it first"

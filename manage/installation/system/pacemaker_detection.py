@@ -12,7 +12,7 @@ _DAEMONS = ("corosync", "pacemaker")
 """The name prefixes of the processes to detect."""
 
 
-def running() -> list[str]:
+def running_daemons() -> list[str]:
     """Return the sorted names of the running Pacemaker and Corosync daemons, excluding those in containers."""
     found = (each for each in process_table.scan() if each.name.startswith(_DAEMONS) and each.has_our_root())
     return sorted({each.name for each in found if not is_pacekeeper_tool(Path("/proc", str(each.thread)))})

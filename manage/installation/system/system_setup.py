@@ -108,7 +108,7 @@ def _remove_start_guards() -> None:
         raise InstallError(f"{error.filename}: {error.strerror}") from None
 
 
-def claim() -> list[Path]:
+def claim_commands_and_units() -> list[Path]:
     """Point the cluster command names and systemd units at Pacekeeper, and return the diverted paths.
 
     Corosync keeps its commands and unit if ha.cf selects it as the cluster stack. Raises Failure.
@@ -128,7 +128,7 @@ def claim_unit() -> None:
     Also update the command names and units if the cluster stack in ha.cf has changed. Raises Failure.
     """
     if compatibility_units.are_placed() and _is_on_corosync() != compatibility_units.keep_corosync():
-        claim()
+        claim_commands_and_units()
     elif heartbeat_unit.is_shared():
         _change_unit(heartbeat_unit.place)
 
@@ -138,7 +138,7 @@ def release_unit() -> None:
     _change_unit(heartbeat_unit.restore_classic)
 
 
-def release() -> list[Path]:
+def release_commands_and_units() -> list[Path]:
     """Restore the commands and systemd units of other packages that Pacekeeper replaced, and return their paths.
 
     Raises Failure.

@@ -12,7 +12,7 @@ from heartbeat.daemon import state_file
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import forget_node_name
 from ipc.system.programs import run_program
-from manage.installation.system.system_setup import release
+from manage.installation.system.system_setup import release_commands_and_units
 from manage.nodes.joining import firewalld, node_service_control, remoted_control
 from manage.nodes.joining.config_file_transfer import AUTHKEYS, HA_CF
 from manage.stack.corosync import local_corosync, service_control
@@ -63,7 +63,7 @@ def deconfigure(directories: NodeDirectories) -> None:
     if (directories.config / DIRECTORY).exists():  # These certificates could still control remote nodes.
         shutil.rmtree(directories.config / DIRECTORY)
     node_service_control.enable(wanted=False)
-    release()
+    release_commands_and_units()
 
 
 def leave_cluster(directories: NodeDirectories, *, is_last: bool = False) -> None:
@@ -102,5 +102,5 @@ def deconfigure_remote(directories: NodeDirectories) -> None:
     remoted_control.stop(directories)
     remoted_control.enable(wanted=False)
     shutil.rmtree(directories.config / DIRECTORY)
-    release()
+    release_commands_and_units()
     _close_ports(directories)

@@ -11,7 +11,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from manage.cib_backend import BackendError
-from manage.installation.system.system_setup import claim
+from manage.installation.system.system_setup import claim_commands_and_units
 from manage.nodes.joining import corosync_join, node_service_control, remoted_control, sbd_join
 from manage.nodes.joining.config_file_transfer import JoinFiles
 from manage.nodes.joining.host_facts import other_software
@@ -108,7 +108,7 @@ def _commit(context: ProcedureContext, entrance: JoinFiles, *, is_remote: bool) 
 
 def _enable(context: ProcedureContext, *, is_remote: bool) -> None:
     try:
-        if aside := claim():
+        if aside := claim_commands_and_units():
             names = f"{len(aside)} commands, such as {aside[0].name}, now run Pacekeeper's tools"
             context.info(
                 f"{names}; the original commands from other packages were renamed (for example to {aside[0]}.distrib)"

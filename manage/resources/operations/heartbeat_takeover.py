@@ -64,7 +64,7 @@ def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     return [each.resource for each in coming]
 
 
-def held(copy: WorkingCopy, here: str) -> Literal["all", "local", "foreign", "none"]:
+def held_resources(copy: WorkingCopy, here: str) -> Literal["all", "local", "foreign", "none"]:
     """Return which resources this node runs, in Heartbeat's terms: `all`, `local`, `foreign` or `none`.
 
     Local resources are those that prefer this node.

@@ -31,7 +31,7 @@ class Baselines(msgspec.Struct):
     equal_at: dict[str, int] = {}
 
 
-def answer(question: MachineQuestion) -> bytes:
+def describe_machine(question: MachineQuestion) -> bytes:
     """Describe this machine and update its baselines. The result is a compressed `Machine`."""
     try:
         facts = machine_facts(question.identities)

@@ -61,7 +61,7 @@ _DATA_FILES_MAX = 200
 _TOO_LARGE = f"it has more than {FILES_MAX} files or {MIB_MAX} MiB"
 
 
-def answer(question: Question, bytes_max: int) -> Iterator[bytes]:
+def examine_items(question: Question, bytes_max: int) -> Iterator[bytes]:
     """Yield one line for each item in turn, until the time limit or `bytes_max` is reached."""
     examiner = Examiner(question)
     deadline = time.monotonic() + SECONDS_MAX

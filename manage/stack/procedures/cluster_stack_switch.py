@@ -71,7 +71,7 @@ def check_can_switch(engine: Engine, directories: NodeDirectories) -> list[str]:
         return []
     if not local_corosync.is_installed():
         raise Failure(exit_codes.CONFIG, f"Corosync is not installed. Run '{local_corosync.INSTALL}'")
-    if running := pacemaker_detection.running():
+    if running := pacemaker_detection.running_daemons():
         raise Failure(
             exit_codes.CONFIG, f"{running[0]} is already running on this node for another cluster. Stop it first"
         )
@@ -97,7 +97,7 @@ def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> No
     texts = {present: (directories.config / HA_CF).read_bytes(), engine: _ha_cf_for(engine, directories)}
     if present == "corosync":
         ring = RingFiles(COROSYNC_CONF.read_bytes())  # The existing key file stays in place.
-    both = _PreparedFiles(texts, ring, has_sbd=pacemaker_control.sbd() is not None)
+    both = _PreparedFiles(texts, ring, has_sbd=pacemaker_control.running_sbd() is not None)
     write_atomically(directories.state / _BOTH, msgspec.json.encode(both), 0o600)
 
 

@@ -134,7 +134,7 @@ def _change(
     _step_on_nodes(names, wanted, "prepare", msgspec.json.encode(ring))
     settle(context)
     context.backend.apply(
-        migrated_node_attributes.marking(Document.from_bytes(context.backend.read()), members, wanted)
+        migrated_node_attributes.marking_requests(Document.from_bytes(context.backend.read()), members, wanted)
     )
     settle(context)
     # Every node that is still a member after the marks were written has received them.
@@ -254,7 +254,7 @@ def _resume_change(
         # Try to preserve the attributes set by agents. The existing marks already keep all nodes inactive.
         with suppress(BackendError):
             if members:
-                context.backend.apply(migrated_node_attributes.marking(document, members, wanted), force=True)
+                context.backend.apply(migrated_node_attributes.marking_requests(document, members, wanted), force=True)
         _switch(context, wanted, here, directories)
     context.info(
         f"run 'crm cluster engine {wanted}' on {', '.join(away) or 'the other nodes'}, unless that stack "

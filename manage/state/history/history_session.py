@@ -15,7 +15,7 @@ from manage.common.compression import PACKED, plain_name
 from manage.common.crm_syntax_errors import did_you_mean
 from manage.common.error_conversion import file_errors_as_failure
 from manage.state.history.log_entry import LogEntry
-from manage.state.history.log_files import entries_between, merged
+from manage.state.history.log_files import entries_between, merge_by_time
 from manage.state.history.log_locations import HistorySource, NodeLogs
 from manage.state.history.scheduler_inputs import SavedInput, saved_input, saved_inputs
 from manage.state.history.time_formats import show_time
@@ -98,7 +98,7 @@ class HistoryBrowser(Struct):
     def _logged(self, since: float, until: float) -> Iterator[LogEntry]:
         streams = [entries_between(node.log, node.name, since, until, node.zone) for node in self.chosen if node.log]
         with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read"):
-            yield from merged(streams)
+            yield from merge_by_time(streams)
 
     def inputs(self, *, all_times: bool = False) -> list[SavedInput]:
         """Return the saved scheduler inputs of the selected period, oldest first.

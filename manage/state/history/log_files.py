@@ -63,7 +63,7 @@ def entries_between(path: Path, node: str, since: float, until: float, zone: tzi
     return (read_entry(at, node, line) for at, line in lines_between(path, since, until, zone))
 
 
-def merged(streams: Iterable[Iterator[LogEntry]]) -> Iterator[LogEntry]:
+def merge_by_time(streams: Iterable[Iterator[LogEntry]]) -> Iterator[LogEntry]:
     """Merge the entries of several logs in chronological order."""
     return heapq.merge(*streams, key=lambda entry: entry.at)
 

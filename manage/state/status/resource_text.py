@@ -267,12 +267,12 @@ def _add_instance_lists(
     items: list[Item], clone: ResourceView, options: ShowOptions, promoted: list[str], started: list[str]
 ) -> None:
     if promoted:
-        items.append(Item(f"Promoted: [ {' '.join(sorted(promoted, key=natural))} ]"))
+        items.append(Item(f"Promoted: [ {' '.join(sorted(promoted, key=natural_sort_key))} ]"))
     if started:
         title = "Started"
         if clone.promotable:
             title = "Unpromoted (target-role)" if clone.may_not_be_promoted else "Unpromoted"
-        items.append(Item(f"{title}: [ {' '.join(sorted(started, key=natural))} ]"))
+        items.append(Item(f"{title}: [ {' '.join(sorted(started, key=natural_sort_key))} ]"))
     all_listed = sum(not child.orphaned for child in clone.children) <= len(promoted) + len(started)
     if not options.inactive or options.detail or clone.unique or all_listed:
         return
@@ -289,10 +289,10 @@ def _add_instance_lists(
                     state = f"Stopped ({primitive.probe_failures[node.name]})"
         by_state.setdefault(state, []).append(node.name)
     for state, names in sorted(by_state.items()):
-        items.append(Item(f"{state}: [ {' '.join(sorted(names, key=natural))} ]"))
+        items.append(Item(f"{state}: [ {' '.join(sorted(names, key=natural_sort_key))} ]"))
 
 
-def natural(name: str) -> list[tuple[int, int, str]]:
+def natural_sort_key(name: str) -> list[tuple[int, int, str]]:
     """Return a natural sort key, which compares the numbers in a name numerically and puts them before letters."""
     return [
         (0, int(part), "") if is_number(part) else (1, 0, part.lower()) for part in re.split(r"(\d+)", name) if part

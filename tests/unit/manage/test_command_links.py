@@ -31,7 +31,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.Fixtur
     monkeypatch.setattr(command_links, "programs", lambda: {path: OURS / path.name for path in (TAKEN, FREE)})
     monkeypatch.setattr(command_links, "grammars", dict)
     monkeypatch.setattr(command_links, "own_program", lambda: OURS / "pacekeeper")
-    monkeypatch.setattr(pacemaker_detection, "running", list)
+    monkeypatch.setattr(pacemaker_detection, "running_daemons", list)
     for directory in ("usr/sbin", "var/lib/dpkg"):
         (tmp_path / directory).mkdir(parents=True)
     (tmp_path / "usr/sbin/crm_mon").write_text("theirs")
@@ -168,7 +168,7 @@ def test_conflict_is_reported_and_changes_nothing(root: Path, monkeypatch: pytes
     with pytest.raises(InstallError, match="/usr/sbin/crm is diverted by the administrator"):
         command_links.place(root)
     assert state(root) == before
-    monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "pacemakerd"])
+    monkeypatch.setattr(pacemaker_detection, "running_daemons", lambda: ["corosync", "pacemakerd"])
     with pytest.raises(InstallError, match=r"still running on this machine \(corosync, pacemakerd\)"):
         command_links.place(root)
     assert state(root) == before
@@ -179,11 +179,11 @@ def test_corosync_stack_keeps_the_corosync_daemon_and_tools(root: Path, monkeypa
     monkeypatch.setattr(command_links, "programs", lambda: {path: OURS / path.name for path in (TAKEN, tool)})
     command_links.below(root, tool).write_text("real")
     assert command_links.place(root) == [tool, TAKEN]
-    monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "corosync-qdevic"])
+    monkeypatch.setattr(pacemaker_detection, "running_daemons", lambda: ["corosync", "corosync-qdevic"])
     assert command_links.place(root, keeps_corosync=True) == [TAKEN]
     assert state(root)["usr/sbin/corosync-cfgtool"] == "real"
     assert "corosync" not in state(root)["diverted"]
-    monkeypatch.setattr(pacemaker_detection, "running", lambda: ["corosync", "pacemakerd"])
+    monkeypatch.setattr(pacemaker_detection, "running_daemons", lambda: ["corosync", "pacemakerd"])
     with pytest.raises(InstallError, match=r"still running on this machine \(pacemakerd\)"):
         command_links.place(root, keeps_corosync=True)
 

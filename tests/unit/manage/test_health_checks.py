@@ -16,7 +16,7 @@ from manage.health.assessment import A_FILE, about_divergences
 from manage.health.findings.health import findings
 from manage.health.findings.health_check_results import check_results
 from manage.health.findings.health_finding import REMEMBERED_S, UNSEEN, WRONG, Finding
-from manage.health.findings_for_clients import published
+from manage.health.findings_for_clients import finding_for_clients
 from manage.health.node_checks.fence_test_findings import about_last_test
 from manage.health.node_checks.node_consistency import about_stalls, compare
 from manage.state.status.controller_status import ControllerStatus
@@ -92,7 +92,7 @@ def test_published_findings_do_not_quote_protected_files() -> None:
     node = changed(TWO, problems=("ha.cf:3: error: hunter2",), changes=("hunter2",), later=("respawn: hunter2",))
     found = [each for aspect in compare([ONE, changed(node, now=None)], (), 0) for each in aspect.findings]
     assert sum("hunter2" in each.text for each in found) == 4
-    assert b"hunter2" not in msgspec.json.encode([published(each, 1) for each in found])
+    assert b"hunter2" not in msgspec.json.encode([finding_for_clients(each, 1) for each in found])
 
 
 @pytest.mark.parametrize(("maintenance", "level"), [("true", UNSEEN), ("false", WRONG)])

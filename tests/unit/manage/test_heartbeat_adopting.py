@@ -77,11 +77,11 @@ def test_failed_start_restores_heartbeat_and_its_files(tmp_path, monkeypatch):
     def fail() -> None:
         raise Failure(1, "there is no room")
 
-    for name in ("end", "start"):
+    for name in ("terminate", "start"):
         monkeypatch.setattr(heartbeat_control, name, note(name))
     monkeypatch.setattr(heartbeat_control, "starts_at_boot", lambda: True)
-    monkeypatch.setattr(from_heartbeat.system_setup, "claim", fail)
-    monkeypatch.setattr(from_heartbeat.system_setup, "release", note("release"))
+    monkeypatch.setattr(from_heartbeat.system_setup, "claim_commands_and_units", fail)
+    monkeypatch.setattr(from_heartbeat.system_setup, "release_commands_and_units", note("release"))
     monkeypatch.setattr(from_heartbeat.node_service_control, "stop", note("stop"))
     monkeypatch.setattr(from_heartbeat.node_service_control, "enable", note("enable"))
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
@@ -93,12 +93,12 @@ def test_failed_start_restores_heartbeat_and_its_files(tmp_path, monkeypatch):
     assert not (directories.state / "cib").exists()
     assert not from_heartbeat.is_adopted(directories)
     # Only once `heartbeat` is the name of our unit may that be stopped.
-    assert done == [("end", True), ("stop",), ("enable", False), ("release",), ("start", True)]
+    assert done == [("terminate", True), ("stop",), ("enable", False), ("release",), ("start", True)]
 
 
 @pytest.mark.parametrize("stonith", ["", "stonith_host * ssh other\n"])
 def test_rollback_leads_to_fencing_if_ha_cf_configures_it(tmp_path, monkeypatch, stonith):
-    for module, name in ((heartbeat_control, "end"), (from_heartbeat.system_setup, "claim")):
+    for module, name in ((heartbeat_control, "terminate"), (from_heartbeat.system_setup, "claim_commands_and_units")):
         monkeypatch.setattr(module, name, lambda **_: None)
     for name in ("enable", "start"):
         monkeypatch.setattr(from_heartbeat.node_service_control, name, lambda: None)

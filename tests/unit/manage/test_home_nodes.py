@@ -6,7 +6,7 @@ import pytest
 
 from manage.common.action_error import ActionError
 from manage.configuration.editing.working_copy import WorkingCopy
-from manage.resources.operations.heartbeat_takeover import Share, give_away, held, take_over
+from manage.resources.operations.heartbeat_takeover import Share, give_away, held_resources, take_over
 
 
 def cluster(places: dict[str, str], *, standby: str = "", off: str = "") -> WorkingCopy:
@@ -74,8 +74,8 @@ def test_node_takes_back_its_local_resources() -> None:
 
 def test_node_reports_whether_it_runs_local_or_foreign_resources() -> None:
     at_home = {"mail": "n1", "files": "n2"}
-    assert [held(cluster(at_home), node) for node in ("n1", "n2")] == ["local", "local"]
+    assert [held_resources(cluster(at_home), node) for node in ("n1", "n2")] == ["local", "local"]
     both = cluster({"mail": "n1", "files": "n1"}, off="n2")
-    assert [held(both, node) for node in ("n1", "n2")] == ["all", "none"]
+    assert [held_resources(both, node) for node in ("n1", "n2")] == ["all", "none"]
     away = cluster({"mail": "n2", "files": "n1"})
-    assert held(away, "n1") == "foreign"
+    assert held_resources(away, "n1") == "foreign"

@@ -72,8 +72,8 @@ def test_pacemaker_maintenance_attributes_are_not_imported():
     marked = configuration_for_pacemaker(Document.from_bytes(our_cib(theirs())), theirs(), is_marked=True)
     assert [node.attributes for node in nodes(marked)] == [{"maintenance": "true"}] * 2
     assert [each for each in verify(marked) if each.code.startswith("schema.")] == []
-    assert pacemaker_maintenance.are_in(marked)
-    assert not pacemaker_maintenance.are_in(Document.from_bytes(our_cib(marked)))
+    assert pacemaker_maintenance.is_set_in(marked)
+    assert not pacemaker_maintenance.is_set_in(Document.from_bytes(our_cib(marked)))
 
 
 def test_cpg_groups_identify_the_cluster_manager_of_each_node():

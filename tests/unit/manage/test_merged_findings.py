@@ -10,7 +10,7 @@ from lxml import etree
 from manage.common.suggested_fix import advise
 from manage.health.findings.health_finding import RISK, WRONG, Finding
 from manage.health.findings.merged_findings import merge_equal
-from manage.health.findings_for_clients import published
+from manage.health.findings_for_clients import finding_for_clients
 from tests.transcripts.pengine.clusters import read
 from tests.unit.crmsh.shell import run
 
@@ -49,7 +49,7 @@ def test_separate_decisions_of_an_administrator_stay_separate() -> None:
 
 
 def test_a_background_result_names_the_command_that_shows_its_details() -> None:
-    (merged,) = merge_equal(published(file_problem(node, f"password of {node}"), 5) for node in ("n1", "n2"))
+    (merged,) = merge_equal(finding_for_clients(file_problem(node, f"password of {node}"), 5) for node in ("n1", "n2"))
     assert merged.text == (
         "a configuration file on n1 and n2 has a problem: for the details, run 'crm cluster health' in a root shell"
     )

@@ -14,8 +14,8 @@ from manage.configuration.language.parsed_objects import AttributeSet, Pair
 from manage.configuration.language.quoting_and_highlighting import Writer, quoted, score_word
 from manage.configuration.language.syntax_tree import SyntaxTree, Token
 from manage.configuration.language.syntax_tree_helpers import branches_of, checked_id, setting_of, tokens_of
-from manage.configuration.language.xml_building import Context, present, resolve
-from manage.configuration.language.xml_reading import NotExpressible, only
+from manage.configuration.language.xml_building import Context, nonempty_attributes, resolve
+from manage.configuration.language.xml_reading import NotExpressible, require_only
 
 SET_TAGS = {
     "params": "instance_attributes",
@@ -58,7 +58,7 @@ def pair_tokens(tree: SyntaxTree) -> list[Token]:
 
 
 def _read_pair(element: Element) -> Pair:
-    only(element, "id", "id-ref", "name", "value")
+    require_only(element, "id", "id-ref", "name", "value")
     if "id-ref" in element.attrib:
         return Pair(element.get("name", ""), reference=element.get("id-ref", ""))
     if not element.get("name"):
@@ -107,22 +107,22 @@ class Sets(Kind[AttributeSet]):
         tag = SET_TAGS[thing.keyword]
         if thing.reference:
             return new_element(tag, {"id-ref": resolve(thing.reference, tag, thing.keyword, context)})
-        element = new_element(tag, present(id=thing.id, score=thing.score))
+        element = new_element(tag, nonempty_attributes(id=thing.id, score=thing.score))
         for rule in thing.rules:
             element.append(RULE.build(rule, context))
         for pair in thing.pairs:
             if pair.reference:
                 resolve(pair.reference, "nvpair", thing.keyword, context)
-                add_element(element, "nvpair", present(id_ref=pair.reference, name=pair.name))
+                add_element(element, "nvpair", nonempty_attributes(id_ref=pair.reference, name=pair.name))
             else:
-                attributes = present(id=pair.id, name=pair.name)
+                attributes = nonempty_attributes(id=pair.id, name=pair.name)
                 if pair.value is not None:
                     attributes["value"] = pair.value
                 add_element(element, "nvpair", attributes)
         return element
 
     def read(self, element: Element) -> AttributeSet:
-        only(element, "id", "id-ref", "score", tags=("rule", "nvpair"))
+        require_only(element, "id", "id-ref", "score", tags=("rule", "nvpair"))
         if "id-ref" in element.attrib:
             return AttributeSet(self._keyword, reference=element.get("id-ref", ""))
         rules = tuple(RULE.read(child) for child in element if child.tag == "rule")

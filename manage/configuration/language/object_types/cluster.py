@@ -23,8 +23,8 @@ from manage.configuration.language.parsed_objects import FencingLevel, FencingTo
 from manage.configuration.language.quoting_and_highlighting import Writer
 from manage.configuration.language.syntax_tree import SyntaxTree
 from manage.configuration.language.syntax_tree_helpers import setting_of, text_of, tokens_of
-from manage.configuration.language.xml_building import Context, present
-from manage.configuration.language.xml_reading import NotExpressible, only
+from manage.configuration.language.xml_building import Context, nonempty_attributes
+from manage.configuration.language.xml_reading import NotExpressible, require_only
 
 DEFAULT_SET_IDS = {"property": "cib-bootstrap-options", "rsc_defaults": "rsc-options", "op_defaults": "op-options"}
 _SETS = {keyword: Sets(keyword) for keyword in DEFAULT_SET_IDS}
@@ -93,7 +93,9 @@ class _NodeName(Row[Node]):
         found.update(id=identifier, name=name, type=kind)
 
     def build(self, thing: Node, element: Element, context: Context) -> None:
-        element.attrib.update({"id": thing.id or thing.name, "uname": thing.name} | present(type=thing.type))
+        element.attrib.update(
+            {"id": thing.id or thing.name, "uname": thing.name} | nonempty_attributes(type=thing.type)
+        )
 
     def read(self, element: Element, found: Fields) -> None:
         found.update(id=element.get("id", ""), name=element.get("uname", ""), type=element.get("type", ""))
@@ -158,10 +160,12 @@ class _FencingTopologies(Kind[FencingTopology]):
         return element
 
     def read(self, element: Element) -> FencingTopology:
-        only(element, tags=("fencing-level",))
+        require_only(element, tags=("fencing-level",))
         levels = []
         for child in children(element):
-            only(child, "id", "target", "target-pattern", "target-attribute", "target-value", "index", "devices")
+            require_only(
+                child, "id", "target", "target-pattern", "target-attribute", "target-value", "index", "devices"
+            )
             if "target" in child.attrib:
                 kind, target = "node", child.get("target", "")
             elif "target-pattern" in child.attrib:

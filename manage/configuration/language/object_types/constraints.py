@@ -37,12 +37,12 @@ from manage.configuration.language.parsed_objects import (
 from manage.configuration.language.quoting_and_highlighting import Writer, score_word
 from manage.configuration.language.syntax_tree import SyntaxTree
 from manage.configuration.language.syntax_tree_helpers import branches_of, role_of, text_of, tokens_of
-from manage.configuration.language.xml_building import Context, present
-from manage.configuration.language.xml_reading import NotExpressible, only
+from manage.configuration.language.xml_building import Context, nonempty_attributes
+from manage.configuration.language.xml_reading import NotExpressible, require_only
 
 
 def _add_resource_set(parent: Element, content: ResourceSet, mark: str) -> None:
-    attributes = present(
+    attributes = nonempty_attributes(
         id=content.id, require_all=content.require_all, sequential=content.sequential, **{mark: content.mark}
     )
     element = add_element(parent, "resource_set", attributes)
@@ -66,7 +66,7 @@ def _is_plain(content: ResourceSet) -> bool:
 
 
 def _read_resource_set(element: Element, mark: str) -> ResourceSet:
-    only(element, "id", "sequential", "require-all", mark, tags=("resource_ref",))
+    require_only(element, "id", "sequential", "require-all", mark, tags=("resource_ref",))
     members = tuple(child.get("id", "") for child in children(element))
     if not members or "id-ref" in element.attrib:
         raise NotExpressible("empty resource_set")

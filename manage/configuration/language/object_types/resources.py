@@ -42,8 +42,8 @@ from manage.configuration.language.syntax_tree_helpers import (
     text_of,
     tokens_of,
 )
-from manage.configuration.language.xml_building import Context, present, resolve
-from manage.configuration.language.xml_reading import NotExpressible, check_role, only
+from manage.configuration.language.xml_building import Context, nonempty_attributes, resolve
+from manage.configuration.language.xml_reading import NotExpressible, check_role, require_only
 
 OPERATION_ATTRIBUTES = frozenset({*OPERATION_BY_NAME, "description", "requires", "id", "name"} - {TOLERATED_FAILURES})
 """The names after `op NAME` that become XML attributes. All other names become operation parameters."""
@@ -76,12 +76,12 @@ class _Operation(Kind[Operation]):
         return Operation(text_of(tree, "OPERATION_NAME"), tuple(attributes.items()), sets, identifier)
 
     def build(self, thing: Operation, context: Context) -> Element:
-        element = new_element("op", present(id=thing.id) | {"name": thing.name} | dict(thing.attributes))
+        element = new_element("op", nonempty_attributes(id=thing.id) | {"name": thing.name} | dict(thing.attributes))
         _OPERATION_SETS.build(thing, element, context)
         return element
 
     def read(self, element: Element) -> Operation:
-        only(element, *OPERATION_ATTRIBUTES, tags=_OPERATION_SETS.tags)
+        require_only(element, *OPERATION_ATTRIBUTES, tags=_OPERATION_SETS.tags)
         attributes = tuple((n, v) for n, v in element.items() if n not in ("id", "name"))
         check_role(element)
         sets = _OPERATION_SETS.read_all(element)
@@ -109,13 +109,13 @@ class _Operations(Kind[Operations]):
     def build(self, thing: Operations, context: Context) -> Element:
         if thing.reference:
             return new_element("operations", {"id-ref": resolve(thing.reference, "operations", "operations", context)})
-        element = new_element("operations", present(id=thing.id))
+        element = new_element("operations", nonempty_attributes(id=thing.id))
         for operation in thing.operations:
             element.append(OPERATION.build(operation, context))
         return element
 
     def read(self, element: Element) -> Operations:
-        only(element, "id", "id-ref", tags=("op",))
+        require_only(element, "id", "id-ref", tags=("op",))
         if "id-ref" in element.attrib:
             return Operations(reference=element.get("id-ref", ""))
         return Operations(tuple(OPERATION.read(child) for child in children(element)), element.get("id", ""))
@@ -175,7 +175,7 @@ class _Agent(Row[Primitive]):
         if thing.template:
             element.set("template", thing.template)
         elif (agent := thing.agent) is not None:
-            element.attrib.update(present(class_=agent.standard, provider=agent.provider, type=agent.type))
+            element.attrib.update(nonempty_attributes(class_=agent.standard, provider=agent.provider, type=agent.type))
 
     def read(self, element: Element, found: Fields) -> None:
         agent = AgentSpec(element.get("class", ""), element.get("provider", ""), element.get("type", ""))

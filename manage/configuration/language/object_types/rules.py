@@ -18,8 +18,8 @@ from manage.configuration.language.syntax_tree_helpers import (
     setting_of,
     tokens_of,
 )
-from manage.configuration.language.xml_building import Context, present, resolve
-from manage.configuration.language.xml_reading import NotExpressible, check_role, only
+from manage.configuration.language.xml_building import Context, nonempty_attributes, resolve
+from manage.configuration.language.xml_reading import NotExpressible, check_role, require_only
 
 _COMPARISON_TYPES = ("", "string", "number", "version", "integer")
 
@@ -57,7 +57,7 @@ class _Rules(Kind[Rule]):
     def build(self, thing: Rule, context: Context) -> Element:
         if thing.reference:
             return new_element("rule", {"id-ref": resolve(thing.reference, "rule", "rule", context)})
-        attributes = present(id=thing.id, role=thing.role)
+        attributes = nonempty_attributes(id=thing.id, role=thing.role)
         if thing.score_attribute:
             attributes["score-attribute"] = thing.score_attribute
         else:
@@ -72,7 +72,7 @@ class _Rules(Kind[Rule]):
     def read(self, element: Element) -> Rule:
         check_role(element)
         names = ("id", "id-ref", "role", "score", "score-attribute", "boolean-op")
-        only(element, *names, tags=("expression", "date_expression"))
+        require_only(element, *names, tags=("expression", "date_expression"))
         if "id-ref" in element.attrib:
             return Rule(reference=element.get("id-ref", ""))
         expressions = tuple(_read_expression(child) for child in children(element))
@@ -162,7 +162,7 @@ def _add_expression(parent: Element, expression: Expression) -> None:
         add_element(
             parent,
             "expression",
-            present(
+            nonempty_attributes(
                 id=expression.id,
                 operation=expression.operation,
                 attribute=expression.attribute,
@@ -175,17 +175,19 @@ def _add_expression(parent: Element, expression: Expression) -> None:
     element = add_element(
         parent,
         "date_expression",
-        present(id=expression.id, operation=expression.operation, start=expression.start, end=expression.end),
+        nonempty_attributes(
+            id=expression.id, operation=expression.operation, start=expression.start, end=expression.end
+        ),
     )
     if expression.spans:
         tag = "date_spec" if expression.operation == "date_spec" else "duration"
-        add_element(element, tag, present(id=expression.spans_id) | dict(expression.spans))
+        add_element(element, tag, nonempty_attributes(id=expression.spans_id) | dict(expression.spans))
 
 
 def _read_expression(element: Element) -> Expression:
     if element.tag == "date_expression":
         return _read_date_expression(element)
-    only(element, "id", "attribute", "operation", "type", "value", "value-source")
+    require_only(element, "id", "attribute", "operation", "type", "value", "value-source")
     kind, source = element.get("type", ""), element.get("value-source", "")
     operation = element.get("operation", "")
     unary = operation in ("defined", "not_defined")
@@ -203,14 +205,14 @@ def _read_expression(element: Element) -> Expression:
 
 
 def _read_date_expression(element: Element) -> DateExpression:
-    only(element, "id", "operation", "start", "end", tags=("duration", "date_spec"))
+    require_only(element, "id", "operation", "start", "end", tags=("duration", "date_spec"))
     operation, inner = element.get("operation", "in_range"), children(element)
     if len(inner) > 1 or operation not in ("lt", "gt", "in_range", "date_spec"):
         raise NotExpressible("date_expression")
     spans: tuple[tuple[str, str], ...] = ()
     spans_id = ""
     if inner:
-        only(inner[0], *inner[0].attrib)
+        require_only(inner[0], *inner[0].attrib)
         spans_id = inner[0].get("id", "")
         spans = tuple((name, value) for name, value in inner[0].items() if name != "id")
         if inner[0].tag != ("date_spec" if operation == "date_spec" else "duration") or "id-ref" in dict(spans):

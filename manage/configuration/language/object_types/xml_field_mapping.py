@@ -14,7 +14,7 @@ from manage.configuration.language.quoting_and_highlighting import Writer, quote
 from manage.configuration.language.syntax_tree import SyntaxTree
 from manage.configuration.language.syntax_tree_helpers import branches_of, checked_id, setting_of, text_of, tokens_of
 from manage.configuration.language.xml_building import Context
-from manage.configuration.language.xml_reading import NotExpressible, only
+from manage.configuration.language.xml_reading import NotExpressible, require_only
 
 Fields = dict[str, Any]
 """The field values collected so far for an object."""
@@ -209,7 +209,7 @@ class Table[Thing](Kind[Thing]):
         return element
 
     def read(self, element: Element) -> Thing:
-        only(element, *self._attributes, tags=self._children)
+        require_only(element, *self._attributes, tags=self._children)
         found = self._given.copy()
         for row in self._rows:
             row.read(element, found)

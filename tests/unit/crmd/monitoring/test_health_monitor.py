@@ -17,12 +17,12 @@ from crmd.incidents.last_drill_result import LAST_DRILL
 from crmd.messages import ClusterState
 from manage.health.findings.background_health_results import decode_report, findings_in, not_run
 from manage.health.findings.health_finding import RISK, WELL, WRONG, Finding
-from manage.health.findings_for_clients import problem_of, published
+from manage.health.findings_for_clients import finding_for_clients, problem_of
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.pengine.test_successive import document as cib_of
 
 PASSED = Finding.of(WELL, "machines.ok", "passed")
-DISK = published(Finding.of(WRONG, "machines.disk", "n1 has a full disk", node="n1"), 5)
+DISK = finding_for_clients(Finding.of(WRONG, "machines.disk", "n1 has a full disk", node="n1"), 5)
 
 
 class Dc:

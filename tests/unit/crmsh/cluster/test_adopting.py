@@ -225,13 +225,13 @@ def test_quorum_device_sbd_and_host_name_mismatch_are_rejected():
 def test_failed_adoption_leaves_pacemaker_running(tmp_path, monkeypatch):
     """Not in maintenance, in which nobody would look after the services; and the next node may be the first."""
     done = []
-    for name in ("set_option", "delete_option", "wait_until_idle", "stop", "start", "unmark"):
+    for name in ("set_option", "delete_option", "wait_until_idle", "stop", "start", "end_node_maintenance"):
         monkeypatch.setattr(
             from_pacemaker.pacemaker_control, name, lambda *words, name=name, **_: done.append((name, *words))
         )
-    monkeypatch.setattr(from_pacemaker.pacemaker_control, "enabled", lambda: ("pacemaker",))
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "enabled_units", lambda: ("pacemaker",))
     monkeypatch.setattr(from_pacemaker, "_files", lambda *_: [File("config", "ha.cf", b"node a\n", 0o644)])
-    monkeypatch.setattr(from_pacemaker.system_setup, "release", list)
+    monkeypatch.setattr(from_pacemaker.system_setup, "release_commands_and_units", list)
     monkeypatch.setattr(from_pacemaker.pacemaker_control, "read_cib", theirs)
     monkeypatch.setattr(systemd_settings, "CARRIED", tmp_path / "carried/adopted.conf")
     monkeypatch.setattr(drop_in, "UNITS", tmp_path)
@@ -239,7 +239,7 @@ def test_failed_adoption_leaves_pacemaker_running(tmp_path, monkeypatch):
     def fail() -> None:
         raise Failure(1, "there is no room")
 
-    monkeypatch.setattr(from_pacemaker.system_setup, "claim", fail)
+    monkeypatch.setattr(from_pacemaker.system_setup, "claim_commands_and_units", fail)
     monkeypatch.setattr(from_pacemaker.node_service_control, "stop", lambda: None)
     monkeypatch.setattr(from_pacemaker.node_service_control, "enable", lambda wanted=True: True)
     directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
@@ -251,7 +251,7 @@ def test_failed_adoption_leaves_pacemaker_running(tmp_path, monkeypatch):
     assert done[-4:] == [
         ("start", ("pacemaker",)),
         ("delete_option", from_pacemaker.FIRST_NODE_OPTION),
-        ("unmark",),
+        ("end_node_maintenance",),
         ("set_option", "maintenance-mode", "false"),
     ]
 
@@ -289,7 +289,9 @@ def test_secrets_are_read_as_pacemaker_does_and_signed_on_rollback(tmp_path, mon
     assert cib_secrets.read_own_secrets(directories) == {"db/password": b" a b"}
     assert len(list(cib_secrets.rollback_objections({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
     needs = '<instance_attributes id="i"><nvpair id="n" name="key" value="lrm://"/></instance_attributes>'
-    (told,) = cib_secrets.missing(theirs(DB.format("Dummy", needs)), cib_secrets.read_pacemaker_secrets())
+    (told,) = cib_secrets.missing_secret_warnings(
+        theirs(DB.format("Dummy", needs)), cib_secrets.read_pacemaker_secrets()
+    )
     assert "cannot run db, because the secret parameter key is missing" in told
 
 
@@ -302,7 +304,8 @@ def test_ticket_is_transferred_again_only_if_changed():
     def a_node_comes():
         left = old.copy()
         apply_requests(
-            old, ticket_transfer.merge_requests(ticket_transfer.status_with_marks(ticket_transfer.marks(left)))
+            old,
+            ticket_transfer.merge_requests(ticket_transfer.status_with_digests(ticket_transfer.ticket_digests(left))),
         )
         apply_requests(new, ticket_transfer.merge_requests(ticket_transfer.changes_to_transfer(left, new)))
 
@@ -387,7 +390,7 @@ def test_bmc_without_a_host_list_blocks_the_migration():
 
 
 def test_invalid_node_option_blocks_the_migration(unit_files, monkeypatch):
-    monkeypatch.setattr(from_pacemaker.pacemaker_control, "sbd", lambda: None)
+    monkeypatch.setattr(from_pacemaker.pacemaker_control, "running_sbd", lambda: None)
     (unit_files / "default").write_text("PCMK_node_start_state=stanby\n")
     settings = systemd_settings.read_pacemaker_settings(theirs())
     assert settings.service == (f"EnvironmentFile=-{unit_files}/default",)

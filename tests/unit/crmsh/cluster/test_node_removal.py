@@ -112,7 +112,7 @@ def test_only_the_last_node_keeps_credentials(tmp_path: Path, monkeypatch: pytes
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     monkeypatch.setattr(local_removal, "local_corosync", Mock(is_engine=lambda: False))
-    for name in ("node_service_control", "release"):
+    for name in ("node_service_control", "release_commands_and_units"):
         monkeypatch.setattr(local_removal, name, Mock())
     directories = NodeDirectories(tmp_path, tmp_path / "state", tmp_path / "run", tmp_path / "log")
     local_removal.leave_cluster(directories, is_last=is_last)
@@ -131,7 +131,7 @@ def test_node_list_change_is_retried_after_a_membership_change(code: int, monkey
 def test_files_are_renamed_before_corosync_stops(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ha.cf").touch()
     at_stop = []
-    for name in ("local_corosync", "node_service_control", "release"):
+    for name in ("local_corosync", "node_service_control", "release_commands_and_units"):
         monkeypatch.setattr(local_removal, name, Mock())
     monkeypatch.setattr(local_removal, "service_control", Mock(stop=lambda: at_stop.extend(tmp_path.iterdir())))
     for name in ("retired_paths", "credential_paths"):

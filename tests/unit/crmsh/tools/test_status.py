@@ -16,7 +16,7 @@ from manage.state.status.fencing_text import fencing_line
 from manage.state.status.model import FencingView
 from manage.state.status.operation_text import failure_line
 from manage.state.status.reader import read_status
-from manage.state.status.resource_text import natural
+from manage.state.status.resource_text import natural_sort_key
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -124,7 +124,7 @@ def test_fencing_and_failures_read_as_sentences() -> None:
 
 
 def test_names_are_sorted_in_natural_order() -> None:
-    assert sorted(["n10", "n9", "7b", "lxc1"], key=natural) == ["7b", "lxc1", "n9", "n10"]
+    assert sorted(["n10", "n9", "7b", "lxc1"], key=natural_sort_key) == ["7b", "lxc1", "n9", "n10"]
 
 
 def test_state_keywords_are_coloured_on_a_terminal() -> None:

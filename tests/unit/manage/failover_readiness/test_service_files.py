@@ -176,7 +176,7 @@ def test_a_long_answer_is_fetched_in_parts(app, monkeypatch):
     question = Question([Item("content", str(each)) for each in app.iterdir()], NAMES, ADDRESSES)
 
     def inspect(document, node, topic, asked):
-        lines = examination.answer(collection.msgspec.json.decode(asked, type=Question), bytes_max=3000)
+        lines = examination.examine_items(collection.msgspec.json.decode(asked, type=Question), bytes_max=3000)
         return type("Output", (), {"out": b"".join(lines), "code": 0})
 
     monkeypatch.setattr(collection, "inspect_node", inspect)

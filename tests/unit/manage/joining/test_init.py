@@ -79,7 +79,7 @@ def test_finished_setup_leaves_no_sbd_backup_or_old_invitation(tmp_path: Path, m
     (tmp_path / "backup").touch()
     monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(tmp_path))
     monkeypatch.setattr("manage.nodes.joining.sbd_join._BACKUP", tmp_path / "backup")
-    monkeypatch.setattr(setup_steps, "claim", list)
+    monkeypatch.setattr(setup_steps, "claim_commands_and_units", list)
     monkeypatch.setattr(setup_steps.node_service_control, "enable", lambda: True)
     withdrawn: list[object] = []
     monkeypatch.setattr(setup_steps, "withdraw", withdrawn.append)

@@ -229,7 +229,7 @@ def test_member_commands_are_rejected_on_a_remote_node(site: Site, monkeypatch: 
 
 def test_removed_member_loses_its_remote_credentials(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(node_removal.node_service_control, "enable", lambda wanted: True)
-    monkeypatch.setattr(node_removal, "release", list)
+    monkeypatch.setattr(node_removal, "release_commands_and_units", list)
     node_removal.deconfigure(site.member)
     with pytest.raises(UnusableFile):
         member_context(site.member.config)

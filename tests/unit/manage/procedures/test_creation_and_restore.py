@@ -30,7 +30,7 @@ def machine(make_nodes, monkeypatch, tmp_path):
         "manage.nodes.setup.creation.other_software",
         "manage.backups.procedures.other_software",
         "manage.nodes.joining.setup_steps.other_software",
-        "manage.nodes.joining.setup_steps.claim",
+        "manage.nodes.joining.setup_steps.claim_commands_and_units",
         "manage.nodes.joining.new_node_client.release_unit",
         "crmsh.levels.setup.cluster_init.suggest_agents",
     ):

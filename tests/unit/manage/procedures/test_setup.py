@@ -79,7 +79,7 @@ def test_a_migration_from_pacemaker_needs_its_checks_and_approval(nodes, monkeyp
     steps = Mock(inspect_cluster=lambda **_: theirs, migration_objections=lambda _: objections)
     steps.adopt.return_value = theirs.document
     monkeypatch.setattr("manage.importers.pacemaker_and_heartbeat.pacemaker_procedure.from_pacemaker", steps)
-    monkeypatch.setattr("manage.importers.pacemaker_and_heartbeat.heartbeat_control.runs", lambda: False)
+    monkeypatch.setattr("manage.importers.pacemaker_and_heartbeat.heartbeat_control.is_running", lambda: False)
     monkeypatch.setattr("manage.importers.pacemaker_and_heartbeat.pacemaker_control.node_name", lambda: "n1")
     result = nodes.crm(f"cluster adopt {options}")
     assert (steps.adopt.called, "has been migrated" in result.err) == (migrates, migrates), result.err
