@@ -20,11 +20,13 @@ from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
 from cib.values.attribute_names import base_name
 from crmd.classic_import.unapplied_edit import unapplied_edit
+from crmd.recorded.guard_plan import GuardPlan
 from heartbeat.preflight_checks import next_boot_errors
 from ipc.access.secret_masking import MASK
 from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from ipc.system.programs import systemctl
+from ipc.system.start_guard_files import is_guarded
 from ipc.version import VERSION
 from lrmd.messages import Operation
 from lrmd.systemd.resource_units import units_of
@@ -32,13 +34,13 @@ from manage.common.suggested_fix import advise
 from manage.configuration.checks.systemd_units_check import is_unit_active
 from manage.fencing.sbd.health.sbd_delay_checks import about_local_delays
 from manage.health.failover_readiness.local_checks import check_local_node
+from manage.health.failover_readiness.units import read_units
 from manage.health.findings.health_finding import RISK, WRONG, Finding
 from manage.health.node_checks.cluster_directories import about_cluster_disks
 from manage.health.node_checks.filesystem_checks import about_boot_mounts, about_disks
 from manage.health.node_checks.network_managers import about_network_managers
 from manage.health.node_checks.observation import CANNOT_START, Observation
 from manage.health.node_checks.remote_node_port_check import about_port
-from manage.health.node_checks.start_guard_checks import about_unguarded_units
 from manage.installation.system.system_files import REMOTE
 from manage.nodes.remote_execution.run_on_nodes import PARALLEL_NODES_MAX
 from manage.resources.agents.agent_process import run_agent_locally
@@ -76,7 +78,7 @@ def inspect_local_node(
         others = [each.name for each in cluster.nodes if each is not node]
         own = tuple(kernel.own_addresses())
         yield Observation(names=_in_hosts(others), own=own, version=VERSION)
-        yield from map(Observation, about_unguarded_units(document, node.name))
+        yield from map(Observation, _about_unguarded_units(document, node.name))
         primitives = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE and _is_watched(each)]
         probes = [(each, operation_on(cluster, each, "monitor", node)) for each in primitives]
         single = [(each, probe) for each, probe in probes if each.top().kind < CLONE]
@@ -133,6 +135,24 @@ def _disabled_at_boot(node: Node) -> Iterator[Finding]:
         way = advise("Enable the unit", "systemctl enable", unit, on=node.name)
         summary, cause = f"{unit} is disabled on {{}}", "the node will not rejoin the cluster after a reboot"
         yield Finding.of(RISK, "surroundings.not-enabled", summary, cause, remedy=way)
+
+
+def _about_unguarded_units(document: Document, node: str) -> Iterator[Finding]:
+    """Report the enabled units that the node could not guard. In a finding's text, `{}` stands for the node's name."""
+    for unit in read_units(_without_guard(document, node)).values():
+        if unit.get("UnitFileState") == ["enabled"] and not is_guarded(name := unit["Id"][0]):
+            yield Finding.of(
+                RISK,
+                "surroundings.unit-enabled",
+                f"{name} on {{}} starts at boot, outside the cluster's control",
+                "the machine itself needs the unit, or /etc/systemd/system is not writable",
+                remedy=advise("Clone the resource if every node needs the unit. Otherwise read the node's log"),
+            )
+
+
+def _without_guard(document: Document, node: str) -> list[str]:
+    wanted = GuardPlan(document, int(time.time())).for_node(node)
+    return [each.name for each in wanted.units if not is_guarded(each.name)]
 
 
 def _is_watched(primitive: Resource) -> bool:

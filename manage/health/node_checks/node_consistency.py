@@ -12,14 +12,13 @@ from msgspec.structs import replace
 from crmd.messages import NodeFiles
 from heartbeat.config.cluster_wide_settings import STARTUP_ONLY, differences
 from heartbeat.config.key_compatibility import key_conflicts
-from heartbeat.file_changes import LinkNow, NodeSnapshot, ReloadResult, WaitingLink
+from heartbeat.file_changes import LinkNow, NodeSnapshot, RefusedSender, ReloadResult, WaitingLink
 from heartbeat.ip_addresses import is_ipv6
 from ipc.system.linux_distribution import this_family
 from manage.common.durations import human_duration
 from manage.common.suggested_fix import Remedy, advise
 from manage.health.findings.health_finding import REMEMBERED_S, RISK, WRONG, Finding
 from manage.health.node_checks import corosync_consistency
-from manage.health.node_checks.node_identity import denied_machines
 from manage.nodes.joining.join_checks import CLOCKS_MS_MAX
 from manage.nodes.restarting.risks import file_risks
 
@@ -443,7 +442,7 @@ def refused_nodes(
 
     Host names are resolved only if packets are being rejected, because that can be slow during a network failure.
     """
-    found = {finding.node: finding for finding in denied_machines(members, missing)}
+    found = {finding.node: finding for finding in _denied_machines(members, missing)}
     if not any(member.taken.now is not None and member.taken.now.refused for member in members):
         return found
     for node in missing:
@@ -467,6 +466,39 @@ def refused_nodes(
             cause = ", ".join(dict.fromkeys(why.values()))
             found[node] = Finding.of(WRONG, "nodes.refused", text, cause, remedy=advice, node=node)
     return found
+
+
+def _denied_machines(members: Sequence[NodeFiles], missing: Sequence[str]) -> list[Finding]:
+    """Return one finding for each machine that a member refuses as a copy, replacement or old state of a node."""
+    senders: dict[str, RefusedSender] = {}
+    # A node does not know its own address, so prefer the reports of its peers.
+    for is_own in (True, False):
+        for member in members:
+            refused = member.taken.now.refused if member.taken.now is not None else ()
+            reported = {each.node: each for each in refused if each.verdict and (each.node == member.node) == is_own}
+            senders |= reported
+    return [finding for each in senders.values() if (finding := _denial_finding(each, is_missing=each.node in missing))]
+
+
+def _denial_finding(sender: RefusedSender, *, is_missing: bool) -> Finding | None:
+    node, facts = sender.node, {"address": sender.address}
+    if sender.verdict == "duplicate":
+        advice = advise(
+            f"Shut down the refused machine at {sender.address}. If it should be {node}, shut down the other machine "
+            "instead, and then restart the cluster software on the refused one"
+        )
+        return Finding.of(WRONG, "nodes.duplicate", sender.reason, remedy=advice, node=node, facts=facts)
+    if not is_missing or sender.verdict == "wait":
+        return None
+    if sender.verdict == "unfenced":
+        instruction = "Wait for the fencing. If you have verified that the previous machine is powered off, confirm it"
+        advice = advise(instruction, f"stonith_admin --confirm={node}")
+    elif sender.verdict == "deadtime":
+        advice = advise(f"Copy the timeouts in ha.cf from a member to {node}, and run 'heartbeat restart' on {node}")
+    else:
+        advice = advise(f"Wait for {node} to rejoin by itself. If it does not, check its log")
+    text = f"node {node} is running, but is not admitted to the cluster"
+    return Finding.of(WRONG, "nodes.refused", text, sender.reason, remedy=advice, node=node, facts=facts)
 
 
 def _versions(now: dict[str, NodeSnapshot]) -> Iterator[Finding]:

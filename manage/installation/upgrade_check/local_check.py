@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import grp
 import time
 from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from cib.configuration import fenceable_nodes
+from cib.access.acls import Subject, acls_apply
+from cib.configuration import cluster_options, fenceable_nodes
 from cib.document import Document
 from crmd.client import ClientError
 from crmd.recorded.fencer_adapter import bmc_faults, devices_of
 from heartbeat.preflight_checks import next_boot_errors
+from ipc.access.permission_table import GROUP
+from ipc.access.user_groups import groups_of
 from ipc.files.node_directories import NodeDirectories
 from ipc.text.control_characters import printable
 from ipc.version import VERSION
+from manage.access.acl_roles import ALL, describe_access, role_of
 from manage.cib_backend import Backend, own_name
 from manage.common.suggested_fix import advise
 from manage.configuration.change.ticket_risks import about_overlaps
@@ -33,7 +38,6 @@ from manage.installation.upgrade_check.default_monitors import about_default_mon
 from manage.installation.upgrade_check.on_nodes import NOT_RUN
 from manage.installation.upgrade_check.supported_releases import query_unsupported_releases
 from manage.installation.upgrade_check.systemd_units import about_systemd_units
-from manage.installation.upgrade_check.user_access import about_user_access
 from manage.resources.operations.maintenance_end import steps_when_managed
 from manage.state.status.conditions import cluster_of
 from pengine.constants import CLONE
@@ -139,3 +143,26 @@ def _about_local_data(cluster: Cluster, node: Node, deadline: float) -> Iterator
                     remedy=advise("Share, replicate or declare the data", "crm help", "manual", "applications"),
                     resources=(running[name],),
                 )
+
+
+def about_user_access(document: Document) -> Iterator[Finding]:
+    """Yield a finding for each member of haclient, and each user with a role, who would lose full access."""
+    if cluster_options(document).enable_acl:
+        return
+    targets = document.root.iterfind("configuration/acls/acl_target")
+    for name in sorted({*_group_members(), *(each.get("name") or each.get("id", "") for each in targets)}):
+        subject = Subject.local(name, groups_of(name))
+        if acls_apply(document, subject) and role_of(document, subject) != ALL:
+            yield Finding.of(
+                RISK,
+                "upgrade.user-access",
+                f"with the installed version, {describe_access(document, subject)}",
+                remedy=advise("To keep full access, assign that role", "crm cluster remote role", name, ALL),
+            )
+
+
+def _group_members() -> list[str]:
+    try:
+        return grp.getgrnam(GROUP).gr_mem
+    except KeyError:
+        return []

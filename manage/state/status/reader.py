@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from functools import cached_property
+from heapq import nlargest
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
-from cib.values.attribute_names import base_name
+from cib.values.attribute_names import FAIL_COUNT, base_name
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import MINUS_INFINITY, add_scores, interval_ms_or, leading_integer, score_or
 from cib.values.xml_element_interface import Element
 from ipc.lazy_import import on_demand
 from ipc.text.control_characters import printable
 from ipc.text.integer_parsing import is_number
+from ipc.tolerated_failures import TOLERATED_FAILURES
 from manage.state.status.model import (
     UNKNOWN,
     AttributeView,
@@ -32,10 +34,9 @@ from manage.state.status.model import (
     ResourceView,
     StatusSummary,
     TicketView,
+    ToleratingMonitor,
 )
-from manage.state.status.operation_history_filter import notable_histories
 from manage.state.status.result_codes import rc_text, status_text
-from manage.state.status.tolerated_failures import tolerating_monitors
 from pengine.constants import (
     ABSENT,
     BUNDLE,
@@ -70,6 +71,8 @@ if TYPE_CHECKING:
 else:
     ban_reasons = on_demand("pengine.explain.ban_reasons")
 
+_PENDING_STATUS = "-1"
+"""The op-status of a pending operation."""
 _KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
 _DESCRIBED = ("primitive", "group", "clone", "bundle")
 _INVALID_PARAMETER, _NOT_INSTALLED, _STATUS_NOT_INSTALLED = 2, 5, 7
@@ -415,7 +418,7 @@ class StatusReader:
         count, last = _failures_of(resource, node)
         timeout = resource.settings.failure_timeout_ms
         view = HistoryView(history.id, resource.removed, resource.settings.threshold, count, last, timeout_ms=timeout)
-        view.tolerating = tolerating_monitors(history.entries)
+        view.tolerating = _tolerating_monitors(history.entries)
         for entry in sort_entries(history.entries):
             operation = self._operation(node, history, entry)
             if operation is not None:
@@ -575,6 +578,21 @@ def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
     return count, last
 
 
+def _tolerating_monitors(entries: Sequence[HistoryEntry]) -> list[ToleratingMonitor]:
+    """Return the monitors that have tolerated failures, and have neither ended nor reported a failure since."""
+    return [
+        ToleratingMonitor(entry.interval_ms, entry.tolerated, printable(entry.exit_reason or ""))
+        for entry in entries
+        if entry.tolerated and not any(_supersedes(other, entry) for other in entries)
+    ]
+
+
+def _supersedes(other: HistoryEntry, monitor: HistoryEntry) -> bool:
+    if other.call_id == monitor.call_id:
+        return (other.last_change or 0) > (monitor.last_change or 0)
+    return other.call_id > monitor.call_id and not other.interval_ms and other.task != "monitor"
+
+
 def _split_key(key: str, resource: str, task: str, interval: int) -> tuple[str, str, int]:
     """Split an operation key such as `db_monitor_10000` into resource, task and interval."""
     head, _, number = key.rpartition("_")
@@ -626,8 +644,42 @@ def quick_status(document: Document, cluster: Cluster, newest: int) -> ClusterSt
     read, where `newest` is the number of recent ones. Bans and the allowed nodes of clones are omitted. The scheduler
     can still be run on `cluster` afterwards.
     """
-    told = notable_histories(document.root, cluster, newest)
+    told = _notable_histories(document.root, cluster, newest)
     return StatusReader(document.root, cluster, cluster.now, told).read()
+
+
+def _notable_histories(root: Element, cluster: Cluster, newest: int) -> set[tuple[str, str]]:
+    """Return (node ID, resource ID) for each history with a failed, tolerated, pending or recent operation.
+
+    The last `newest` operations count as recent. Successful monitors are ignored.
+    """
+    found = {(failure.node.id, failure.resource_id) for failure in cluster.failed_operations}
+    counted = {
+        (node.id, name.removeprefix(FAIL_COUNT).partition("#")[0])
+        for node in cluster.nodes for name in node.attributes if name.startswith(FAIL_COUNT)
+    }  # fmt: skip
+    done: list[tuple[int, str, str]] = []
+    online = {node.id for node in cluster.nodes if node.online}
+    # On most nodes a resource was only probed. The scheduler's state shows that faster than the XML does.
+    idle = {
+        each.id or "": {history.id for history in each.resources if history.not_running}
+        for each in cluster.state.node_status
+    }  # fmt: skip
+    for state in root.iter("node_state"):
+        node = state.get("id", "")
+        unused = idle.get(node, ())
+        for resource in state.iter("lrm_resource"):
+            name = resource.get("id", "")
+            if counted and not counted.isdisjoint({(node, name), (node, base_name(name))}):
+                found.add((node, name))
+            if name in unused:
+                continue
+            for entry in resource:
+                if entry.get("op-status") == _PENDING_STATUS or entry.get(TOLERATED_FAILURES):
+                    found.add((node, name))
+                elif node in online and entry.get("operation") != "monitor":
+                    done.append((leading_integer(entry.get("last-rc-change")) or 0, node, name))
+    return found | {(node, name) for _, node, name in nlargest(newest, done, key=lambda each: each[0])}
 
 
 def simulation_status(root: Element, cluster: Cluster) -> ClusterStatus:

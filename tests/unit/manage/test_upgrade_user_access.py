@@ -2,7 +2,7 @@
 
 import pytest
 
-from manage.installation.upgrade_check import user_access
+from manage.installation.upgrade_check import local_check
 from tests.unit.cib.test_assigned_roles import with_role
 
 
@@ -11,7 +11,7 @@ from tests.unit.cib.test_assigned_roles import with_role
     [(("haclient",), None, True), (("haclient",), "all", False), ((), "look", True), ((), None, False)],
 )
 def test_a_user_who_loses_full_access_is_named(monkeypatch, groups, role, is_named):
-    monkeypatch.setattr(user_access, "_members", lambda: ["alice", "hacluster"] if groups else [])
-    monkeypatch.setattr(user_access, "groups_of", lambda name: groups if name == "alice" else ())
-    found = [each.summary for each in user_access.about_user_access(with_role(role).parsed())]
+    monkeypatch.setattr(local_check, "_group_members", lambda: ["alice", "hacluster"] if groups else [])
+    monkeypatch.setattr(local_check, "groups_of", lambda name: groups if name == "alice" else ())
+    found = [each.summary for each in local_check.about_user_access(with_role(role).parsed())]
     assert found == (["with the installed version, alice has read-only access"] if is_named else [])
