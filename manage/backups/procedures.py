@@ -96,6 +96,8 @@ def restore(context: ProcedureContext, path: Path, moved: dict[str, str], *, is_
         nothing,
     )
     heard = _survivors(node, here.name)
+    # Unlike the findings, this cannot be forced. The cluster would treat this machine as that node after a restart,
+    # with no active resources.
     if here.name in heard:
         text = f"another machine named {here.name} is running in this cluster, so its resources would run twice"
         raise ProcedureError(f"{nothing}: {text}", ("  power that machine off first",), exit_codes.UNSAFE)

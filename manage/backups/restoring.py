@@ -67,6 +67,7 @@ def restore(
     tops = {"config": directories.config, "state": directories.state, "machine": root}
     of_cluster = []
     with ExitStack() as undo:
+        # Callbacks run in reverse order, so systemd reloads after the previous unit files are back.
         undo.callback(_reload_systemd)
         for file in files:
             if file.place != "machine" and belongs_to_one_cluster(file.place, file.name):
@@ -75,11 +76,13 @@ def restore(
                 tell(f"replaced {tops[file.place] / file.name}; the previous file is saved as {aside}")
         put_services(undo)
         _mask_booth_units(files, root, undo)
+        # Registered first, because `put` can fail after it has moved the previous files aside.
         undo.callback(roll_back_join, entrance)
         entrance.put(of_cluster)
         if recorded_engine(directories.state) != engine:
             record_engine(directories.state, engine)
         if origin.has_sbd:
+            # The node must not start without sbd. Fencing it would report success through a slot that no daemon reads.
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():
                 undo.callback(link.unlink, missing_ok=True)

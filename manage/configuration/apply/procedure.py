@@ -81,6 +81,7 @@ class ApplyRun(Dialogue):
             )
         if not options.force:
             require_current_copy(backend)
+        # The watch must record the state before the commit, to distinguish new failures from earlier ones.
         watch = ChangeWatch(backend) if options.wait and not (options.check or backend.is_dry_run) else None
         with intending(_INTENT):
             review = None if (edit := self._plan()) is None else self._change(edit)

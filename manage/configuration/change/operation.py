@@ -158,6 +158,8 @@ class _Operation:
                 continue
             # A change without checks or removals is valid on any configuration with which it does not conflict.
             is_guarded = removes or (self._checks is not None and not backend.is_dry_run)
+            # The checks and the list of removals hold only for the reviewed configuration, so a guarded change is
+            # reviewed again if another writer came first.
             if write(backend, review.change, force=self._force, if_current=is_guarded):
                 self._stop = None
                 return self._approved
@@ -199,6 +201,7 @@ class _Operation:
     def _stop_first(self, review: Review) -> WorkingCopy | None:
         """Stop the removed resources, and return the rest of the change. Return None if another writer came first."""
         backend, change = self._backend, review.change
+        # Without this trial, services could be stopped for a change that an ACL or a lack of quorum then rejects.
         try_write(backend, change, force=self._force)
         self._stop = stop = review.stop  # An unconfirmed write may still have taken effect.
         if stop.changed and not write(backend, stop, force=self._force, if_current=True):
@@ -207,6 +210,7 @@ class _Operation:
         self._dialogue.show_progress(f"stopping {', '.join(review.to_stop)} before the removal")
         limit_ms = int(self._dialogue.stop_limit_s * 1000)
         wait_idle.wait_until_idle(backend, lambda event: self._dialogue.show_progress(event.text), limit_ms)
+        # The stop has changed the same objects as the original edit, which would therefore conflict with it.
         rest = WorkingCopy.between(stop.cib, change.cib)
         rest.confirmed_removals = change.confirmed_removals
         return rest

@@ -34,6 +34,7 @@ def with_stopped(cib: Element, resources: list[str], unmanaged: Collection[str] 
     for name in resources:
         for each in dict.fromkeys((*nesting.primitives(name), name)):  # This preserves a bundled primitive's own role.
             stop_temporarily(copy, each, "apply")
+    # The removal deletes these meta attributes, so the cluster would stop the resources anyway, but out of order.
     for name, (attribute, value) in product(unmanaged, _MANAGED.items()):
         set_parameter(copy, find_resource(copy, name), _META, attribute, value, join=True)
     return copy
@@ -48,6 +49,7 @@ def with_removed_parents(change: WorkingCopy, names: Collection[str]) -> list[st
 
 def with_restored_roles(cib: Element, stop: WorkingCopy) -> WorkingCopy:
     """Return a working copy of `cib` that reverts the change `stop`, which `with_stopped` has returned."""
+    # A resource that another procedure had already stopped must stay stopped.
     earlier = {each.resource for each in temporary_stops(stop.base)}
     own = {each.resource for each in temporary_stops(stop.cib, ["apply"])} - earlier
     copy = WorkingCopy(cib, with_status=False)

@@ -65,10 +65,13 @@ def undo_change(
     """
     dialogue = dialogue or Dialogue()
     current = read_cib(backend)
+    # A conflict must be detected before the move back, which interrupts the service.
     edit, warnings = undo_edit(change, current)
     resource, origin = change.intent.moved, way_back(change, current)
+    # Without its own ID, the undo would be recorded as part of the calling command's change.
     with intending(text or edit.intent, change_id=new_change_id()):
         if origin and backend.live and not backend.is_dry_run:
+            # A finished move usually leaves no constraint, so reverting the configuration would not move anything.
             move_and_wait(backend, resource, origin, lambda event: dialogue.show_progress(event.text), force=force)
             edit = _without_move_back(change, read_cib(backend), current)
         elif origin:  # A preview cannot wait, so it keeps the constraint.

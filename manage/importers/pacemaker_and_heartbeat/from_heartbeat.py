@@ -199,6 +199,7 @@ def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: Progres
     entrance.roll_back()  # Clean up after an interrupted attempt.
     files = {name: (directories.config / name).read_bytes() for name in _FILES if (directories.config / name).exists()}
     notes = _RollbackState(heartbeat_control.starts_at_boot(), files)
+    # `put` moves all existing cluster files aside, so Heartbeat's files must be installed again.
     new = [File("config", name, content, _FILES[name]) for name, content in files.items()]
     if not classic.is_begun:
         new.append(File("state", "cib/cib.xml", first_cib(classic.plan), 0o600))
@@ -206,6 +207,8 @@ def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: Progres
     is_ours = False  # Whether the unit `heartbeat` now refers to Pacekeeper.
     try:
         entrance.put(new)
+        # Written after `put`, so that a failed attempt removes it. A leftover file could send a later rollback to the
+        # wrong cluster manager.
         write_atomically(directories.state / FROM_HEARTBEAT, msgspec.json.encode(notes), 0o600)
         tell("stopping Heartbeat; the services keep running")
         heartbeat_control.terminate(runs_services=classic.runs(here=True))
@@ -217,6 +220,7 @@ def adopt(classic: HeartbeatCluster, directories: NodeDirectories, tell: Progres
         node_service_control.start()
     except BaseException:
         tell("the migration failed; restarting Heartbeat")
+        # Both programs use the unit `heartbeat`. If classic Heartbeat still runs, stopping it would stop the services.
         if is_ours:
             node_service_control.stop()
             _leave_systemd()
@@ -265,6 +269,7 @@ def roll_back(directories: NodeDirectories, *, runs_services: bool, tell: Progre
     node_service_control.stop()
     _leave_systemd()
     deconfigure(directories)
+    # This must follow `deconfigure`, which renames ha.cf.
     for name, content in notes.files.items():
         write_atomically(directories.config / name, content, _FILES[name])
     tell("starting Heartbeat")

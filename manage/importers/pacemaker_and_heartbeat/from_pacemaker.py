@@ -183,6 +183,7 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
     here, entrance = local_node_name(), JoinFiles(directories)
     entrance.roll_back()  # Clean up after an interrupted attempt.
     tell("putting Pacemaker in maintenance mode")
+    # Without maintenance mode, Pacemaker's shutdown would move this node's resources to another node.
     pacemaker_control.set_option("maintenance-mode", "true")
     if not theirs.first:
         pacemaker_control.set_option(FIRST_NODE_OPTION, here)
@@ -190,21 +191,30 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
     begins = not theirs.first and not pacemaker_maintenance.is_set_in(theirs.document)
     try:
         if keeps:
+            # The migrated nodes' votes give Pacemaker quorum. If a user ended maintenance mode, Pacemaker would start
+            # their resources a second time.
             pacemaker_control.put_nodes_in_maintenance(theirs.document)
         pacemaker_control.wait_until_idle()
         # Any node that is still a member after these writes has received them.
+        # An absent node would boot with its old configuration, gain quorum at once and start all resources.
         for finding in offline_node_objections(
             _absent(theirs, pacemaker_control.read_cib()) if keeps and begins else (), "Pacemaker"
         ):
             raise Failure(exit_codes.UNSAFE, finding.text, (finding.remedy,))
         entrance.put(_files(theirs, here))
         record_engine(directories.state, "corosync" if keeps else "heartbeat")
+        # Written after `put`, so that a failed attempt removes it. A leftover file could send a later rollback to the
+        # wrong cluster manager.
         write_atomically(directories.state / FROM_PACEMAKER, msgspec.json.encode(RollbackState(enabled)), 0o600)
         tell(f"stopping Pacemaker{'' if keeps else ' and Corosync'}; the services keep running")
         left = pacemaker_control.read_cib()
+        # Without these digests, the next node would copy the same states again, and could grant a ticket that has since
+        # moved to another site.
         pacemaker_control.merge_status(ticket_transfer.status_with_digests(ticket_transfer.ticket_digests(left)))
         pacemaker_control.stop(keeps_corosync=keeps)
         systemd_settings.write_drop_in(theirs.settings)
+        # This must be the last preparation: it fails while Pacemaker runs, reads the cluster stack from the new ha.cf,
+        # and performs the daemon-reload that activates the drop-in.
         system_setup.claim_commands_and_units()
         tell("starting Pacekeeper")
         node_service_control.enable()
@@ -214,7 +224,9 @@ def adopt(theirs: PacemakerCluster, directories: NodeDirectories, tell: Progress
         _restore_pacemaker(theirs.document, enabled, entrance.roll_back, keeps_corosync=keeps)
         if left is not None:
             with suppress(Failure):  # Report the original error instead.
+                # Ticket states are not stored on disk, so Pacemaker has lost them if this was its last node.
                 _bring_tickets_back(left)
+                # With this attempt's digests, the next node would skip changes that never reached Pacekeeper.
                 pacemaker_control.merge_status(
                     ticket_transfer.status_with_digests(ticket_transfer.recorded_digests(left))
                 )
@@ -290,11 +302,14 @@ def roll_back(
     enabled = read_rollback_state(directories).enabled
     here = local_node_name()
     noted = next((transferable_attributes(ours, node.id) for node in nodes(ours) if node.uname == here), {})
+    # Pacemaker probes when it starts, and treats a resource whose secret is missing as failed.
     cib_secrets.write_pacemaker_secrets(cib_secrets.read_own_secrets(directories))
     tell("stopping Pacekeeper; the services keep running")
     _stop(keeps_corosync=keeps_corosync)
     tell(f"starting {'' if keeps_corosync else 'Corosync and '}Pacemaker")
     _restore_pacemaker(ours, enabled, lambda: _retire_own_files(directories), keeps_corosync=keeps_corosync)
+    # Pacemaker has started in the maintenance mode that the migration set. On a shared ring, its nodes must stay in
+    # maintenance while any node may run Pacekeeper, or it could start that node's resources a second time.
     theirs = pacemaker_control.read_cib()
     staying = sorted(set(voters(ours)) - _pacemaker_nodes(ours) - {here}) if keeps_corosync else []
     wanted = configuration_for_pacemaker(ours, theirs, is_marked=bool(staying))

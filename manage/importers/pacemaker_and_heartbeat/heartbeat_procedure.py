@@ -100,6 +100,8 @@ def roll_back(context: ProcedureContext) -> None:
         set_property(context.backend, "maintenance-mode", "true")
         return
     require_approval(context, "Roll this node back to Heartbeat and its original files? Its resources keep running")
+    # Otherwise Pacekeeper would move the resources to another node when it stops, and Heartbeat would then start them
+    # here as well.
     set_property(context.backend, "maintenance-mode", "true")
     settle(context)
     runs_services = here in busy

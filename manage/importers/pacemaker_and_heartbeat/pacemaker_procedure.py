@@ -166,6 +166,8 @@ def _roll_back(context: ProcedureContext) -> str:
     # Force the write: on a shared Corosync ring, the last Pacekeeper nodes have quorum but are not a majority.
     set_property(context.backend, "maintenance-mode", "true", force=keeps_corosync)
     if keeps_corosync:
+        # The other nodes must have this mark before the node disappears. It keeps them from fencing the node and
+        # starting its resources, even if maintenance mode ends.
         me = Member(status.node, status.generation)
         context.backend.apply(
             migrated_node_attributes.marking_requests(Document.from_bytes(context.backend.read()), [me]), force=True
@@ -174,6 +176,7 @@ def _roll_back(context: ProcedureContext) -> str:
     # Check again: every node that is still a member after the mark was written has received it.
     _check_rollback(context, "Pacekeeper keeps running in maintenance mode")
     ours = Document.from_bytes(context.backend.read())
+    # The digests keep the next node's rollback from overwriting newer ticket states in Pacemaker with these.
     if requests := ticket_transfer.merge_requests(
         ticket_transfer.status_with_digests(ticket_transfer.ticket_digests(ours))
     ):

@@ -150,7 +150,9 @@ def _move_and_wait(
         moved = move(copy, resource, node, end, force=unchecked)
         if not unchecked:
             review(check_move(copy, moved))
+        # The mark lets a later command finish or undo the move if this process is killed.
         _set_mark(copy, moved, is_temporary=not keep)
+        # A failed move restores the constraints that it replaced, except those of an unfinished procedure.
         return moved, [clone(each) for each in earlier if each.getparent() is None and not procedure_of(each)]
 
     moved, replaced = edit(backend, begin, force)

@@ -70,6 +70,7 @@ def restart(
     callback `may_remove` decides whether a child resource's conflicting target-role may be removed. Raises ActionError,
     BackendError or LanguageError.
     """
+    # A restart must wait for the stop, so reject a CIB file before anything is written.
     backend.client()
     copy = read_copy(backend)
     instances = [name for name in names if find_resource(copy, name).get("id") != name]
@@ -104,6 +105,7 @@ def restart_on(
     The restart temporarily bans the whole clone from that node, so `force` is required if that would stop more than the
     named resource.
     """
+    # A restart must wait for the stop, so reject a CIB file before anything is written.
     backend.client()
     copy = read_copy(backend)
     nodes = require_active_nodes(copy, name, node)
@@ -115,6 +117,7 @@ def restart_on(
         )
         raise ActionError(exit_codes.UNSAFE, text)
     if active_nodes(copy.cib, name) == [node]:
+        # A ban would move the only instance to another node instead of restarting it here.
         _restart_everywhere(backend, [name], on_progress, force, lambda what: True, limit_s)
         return
     nesting = Nesting.of(copy.root)
@@ -177,6 +180,7 @@ def _restart_everywhere(
         on_progress(Adjusted(sentence))
     try:
         watch.wait_until_idle(on_progress, limit_s)
+        # Check this now. Once the role is restored, a resource that never stopped is running too.
         not_stopped = watch.verdict([Goal(Wanted.STOPPED, name) for name in names]).unmet
     finally:
         on_progress(RestartStep("starting", tuple(names)))

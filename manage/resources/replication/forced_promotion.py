@@ -48,6 +48,7 @@ def plan_forced_promotion(copy: WorkingCopy, resource: str, node: str) -> Forced
     if own.position is None:
         text = f"'{resource}' cannot be promoted on {node}, where its state is '{own.state}'"
         raise ActionError(exit_codes.ERROR, f"{text}. The instance must be running and have replayed its WAL")
+    # The agent can refuse an instance although the record vouches for it. Force must remain possible then.
     if record is not None and record.vouches_for(node, own.token) and _score(copy, primitive, node) != NEVER:
         text = f"'{resource}' needs no force on {node}. To see why it is not promoted, run 'crm explain {resource}'"
         raise ActionError(exit_codes.ERROR, text)
@@ -76,6 +77,7 @@ def force_promotion(copy: WorkingCopy, plan: ForcedPromotion) -> None:
     if plan_forced_promotion(copy, plan.primitive, plan.record.primary) != plan:
         raise ActionError(exit_codes.TRY_AGAIN, f"the state of '{plan.primitive}' has changed. Repeat the command")
     if plan.record_owner != plan.primitive:
+        # A renamed resource has taken over the record of its former ID. The new record replaces that one.
         copy.document.remove(copy.find_all(records.record_set_name(plan.record_owner))[0])
     pairs = (Pair(records.record_name(plan.primitive), str(plan.record)),)
     attributes = AttributeSet("property", id=records.record_set_name(plan.primitive), pairs=pairs)
@@ -110,6 +112,7 @@ def _reports(copy: WorkingCopy, primitive: str) -> dict[str, Report]:
     return {
         state.get("uname", ""): report
         for state in copy.cib.iterfind("status/node_state")
+        # A node that was lost but not fenced still counts, because its primary may still accept writes.
         if not is_false(state.get("in_ccm", "0")) or state.get("expected") == "member"
         for pair in state.iterfind(f"transient_attributes/*/nvpair[@name='{records.report_name(primitive)}']")
         if (report := records.parse_report(pair.get("value", "")))

@@ -92,6 +92,7 @@ def remove_secret(backend: Backend, secret: Secret, *, unstash: bool, force: boo
         raise ActionError(exit_codes.ERROR, f"'{secret.name}' is not stored as a secret{'' if unstash else advice}")
     value = secret.read() if unstash else None
     if not backend.is_dry_run:
+        # Otherwise a user who may change only the CIB would remove the reference and leave the files behind.
         _require_permission(secret)
     _write(backend, secret, value, force)
     return Delivery([], []) if backend.is_dry_run else secret.remove(other_nodes(backend), force=force)
