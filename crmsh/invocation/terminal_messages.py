@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
+from contextlib import suppress
 from typing import TextIO
 
 from crmsh.invocation.line_wrapping import wrapped
@@ -18,11 +20,18 @@ def has_colours(stream: TextIO, display: str = "") -> bool:
     return display == "color-always" or (stream.isatty() and os.environ.get("TERM") != "dumb")
 
 
-def write_message(stream: TextIO, level: str, text: str, line_number: int = 0, display: str = "") -> None:
-    """Write a message, prefixed with its level and, unless `line_number` is 0, the input line that it refers to."""
+def write_message(
+    stream: TextIO, level: str, text: str, line_number: int = 0, display: str = "", details: Sequence[str] = ()
+) -> None:
+    """Write a message, prefixed with its level and, unless `line_number` is 0, the input line that it refers to.
+
+    A closed pipe or a full disk is ignored. Procedures report progress between their steps, and an exception there
+    could leave a service stopped or skip a rollback.
+    """
     number = f"{line_number}: " if line_number else ""
     text = as_one_message(text)
     if stream.isatty():
         text = wrapped(f"{level}: {number}{text}").removeprefix(f"{level}: {number}")
     shown = f"\x1b[{_COLOURS.get(level, '0')}m{level}\x1b[0m" if has_colours(stream, display) else level
-    stream.write(f"{shown}: {number}{text}\n")
+    with suppress(OSError):
+        stream.write(f"{shown}: {number}{text}\n" + "".join(f"{as_one_message(line)}\n" for line in details))

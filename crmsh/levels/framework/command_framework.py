@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib import import_module
 from time import monotonic
 from typing import TYPE_CHECKING, TextIO
@@ -20,7 +20,7 @@ from ipc import exit_codes
 from ipc.access.secret_masking import PATTERNS
 from ipc.lazy_import import on_demand
 from ipc.system.node_name import local_node_name
-from ipc.text.control_characters import as_one_message, escape_controls
+from ipc.text.control_characters import escape_controls
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend, read_cib
 from manage.configuration.language.word_splitting import Word
@@ -274,10 +274,9 @@ class ShellSession(Struct, eq=False):
     def print_message(self, level: str, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
         """Print a message with its level. In a script, errors and warnings include the line number."""
         number = self.line_number if level in ("ERROR", "WARNING") else 0
-        self.out_stream.flush()  # In a shared pipe, the message must not overtake the result that it refers to.
-        write_message(self.err_stream, level, text, number, self.display)
-        for line in details:
-            self.err_stream.write(f"{as_one_message(line)}\n")
+        with suppress(OSError):  # The final flush reports the error.
+            self.out_stream.flush()  # In a shared pipe, the message must not overtake the result that it refers to.
+        write_message(self.err_stream, level, text, number, self.display, details)
         if self.json:
             self.json.add_message(level, text, list(details))
 

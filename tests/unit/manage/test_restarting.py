@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import io
+from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from crmd.client import ClientError
+from crmsh.levels.framework.command_framework import ShellSession
+from crmsh.levels.framework.dispatch import run_line
+from crmsh.levels.root import LEVEL
 from ipc import exit_codes
 from manage.cib_backend import FileBackend
 from manage.common.action_error import ActionError
@@ -86,3 +91,20 @@ def test_remedy_has_a_command_and_a_description() -> None:
     assert remedy("crm node online", "n1", text="{} ends that") == Remedy(
         "crm node online", ("n1",), "'crm node online n1' ends that"
     )
+
+
+def test_a_closed_pipe_does_not_leave_the_resource_stopped(file: Path) -> None:
+    class Head(io.StringIO):
+        """A pipe whose reader exits after the first message."""
+
+        def write(self, text):
+            if self.getvalue():
+                raise BrokenPipeError
+            return super().write(text)
+
+    cluster = Cluster(file)
+    pipe = Head()
+    with suppress(BrokenPipeError):
+        run_line(ShellSession(cluster, out_stream=pipe, err_stream=pipe, path=[LEVEL]), "resource restart web")
+    assert cluster.waits[0], "the stop was requested"
+    assert "target-role" not in file.read_text()
