@@ -75,20 +75,8 @@ def _check_peers_reachable(context: ProcedureContext, classic: from_heartbeat.He
 def roll_back(context: ProcedureContext) -> None:
     """Roll this node back to Heartbeat without stopping its resources."""
     here = local_node_name()
-    cib = read_cib(context.backend)
     members = list(context.backend.client().state().members)
-    busy = [name for name in members if running_on(cib, name)]
-    if others := [name for name in busy if name != here]:
-        text = (
-            f"resources are running on {', '.join(others)}, and after the rollback Heartbeat would also "
-            "start them on this node"
-        )
-        what = (
-            ("first move all resources to one node with 'crm resource move'")
-            if here in busy
-            else f"roll back {others[0]} first"
-        )
-        raise ProcedureError(text, (f"  {what}",))
+    _check_placement(context, here, "nothing was changed")
     directories = NodeDirectories.from_environment()
     left = [name for name in members if name != here]
     if left and from_heartbeat.will_fence(directories):
@@ -104,8 +92,25 @@ def roll_back(context: ProcedureContext) -> None:
     # here as well.
     set_property(context.backend, "maintenance-mode", "true")
     settle(context)
-    runs_services = here in busy
+    # Check again: a failover or another administrator may have moved a resource before maintenance mode began.
+    runs_services = _check_placement(context, here, "Pacekeeper keeps running in maintenance mode")
     from_heartbeat.roll_back(directories, runs_services=runs_services, tell=context.info)
     context.info(f"{here} runs Heartbeat again; haresources does not contain the changes made since the migration")
     if left:
         context.info(f"now run the same command on {', then on '.join(left)}")
+
+
+def _check_placement(context: ProcedureContext, here: str, outcome: str) -> bool:
+    """Return whether this node runs resources. Raise Failure, which names `outcome`, if another member runs any."""
+    cib = read_cib(context.backend)
+    busy = [name for name in context.backend.client().state().members if running_on(cib, name)]
+    if others := [name for name in busy if name != here]:
+        text = (
+            f"resources are running on {', '.join(others)}, and after the rollback Heartbeat would also "
+            f"start them on this node; {outcome}"
+        )
+        advice = f"roll back {others[0]} first"
+        if here in busy:
+            advice = "first move all resources to one node with 'crm resource move'"
+        raise ProcedureError(text, (f"  {advice}",))
+    return here in busy
