@@ -17,7 +17,13 @@ from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.editing.load_objects import load_objects
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parse import parse_line
-from manage.fencing.devices.fence_device_setup import DeviceArguments, devices, lines, questions, require_separate_bmcs
+from manage.fencing.devices.fence_device_setup import (
+    DeviceArguments,
+    configuration_lines,
+    missing_parameters,
+    plan_devices,
+    require_separate_bmcs,
+)
 from manage.health.findings.fencing_limits import SetupAdvice, setup_advice
 from manage.resources.agents.metadata import AgentMetadata
 from manage.resources.secrets.new_secrets import extract_secrets
@@ -132,7 +138,7 @@ def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str], ch
 def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[str, str]) -> list[FieldGroup]:
     """Return the form for a fence agent's shared and per-node parameters."""
     fields = []
-    for question in questions(metadata, nodes, DeviceArguments({}, {})):
+    for question in missing_parameters(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         made = field_of(Setting(question.name, "string", "", question.text), "", "", required=question.required)
         made.name, made.label, made.value = name, name, given.get(name, "")
@@ -143,7 +149,7 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
 
 def fencing_advice(copy: WorkingCopy, agent: str, metadata: AgentMetadata, *, has_arbiter: bool) -> SetupAdvice:
     """Return the limits that fencing with this agent would have."""
-    made = devices(agent, metadata, fenceable_nodes(copy.document), DeviceArguments({}, {}))
+    made = plan_devices(agent, metadata, fenceable_nodes(copy.document), DeviceArguments({}, {}))
     return setup_advice(copy.document, made, has_arbiter=has_arbiter)
 
 
@@ -155,18 +161,18 @@ def place_fencing(
     Set `uses_secrets` if the devices' passwords have been stored as secrets.
     """
     nodes, told = fenceable_nodes(copy.document), DeviceArguments({}, {})
-    for question in questions(metadata, nodes, DeviceArguments({}, {})):
+    for question in missing_parameters(metadata, nodes, DeviceArguments({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         value = given.get(name, "").strip()
         if value:
             (told.own.setdefault(question.node, {}) if question.node else told.common)[question.name] = value
         elif question.required:
             raise LanguageError("", f"{name} is missing: {question.text}")
-    made = devices(agent, metadata, nodes, told)
+    made = plan_devices(agent, metadata, nodes, told)
     taken = next((device.id for device in made if copy.find(device.id) is not None), "")
     if taken:
         raise Failure(exit_codes.EXISTS, f"{taken} is already configured: edit the existing device instead")
     require_separate_bmcs(copy.document, made)
-    load_objects(copy, [parse_line(line) for line in lines(made)], "update")
+    load_objects(copy, [parse_line(line) for line in configuration_lines(made)], "update")
     if uses_secrets:
         extract_secrets(copy, [device.id for device in made])

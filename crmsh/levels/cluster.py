@@ -87,7 +87,7 @@ def _with_sbd_timing(command: Run) -> Run:
     """Wrap a command that may change the nodes, the tiebreaker or the deadtime, so that the SBD delays follow."""
 
     def run(session: ShellSession, arguments: list[str]) -> None:
-        with sbd_timing.updating(session):
+        with sbd_timing.updating_delays(session):
             command(session, arguments)
 
     return run

@@ -13,7 +13,14 @@ from manage.common.compression import read_file
 from manage.common.option_parser import REQUIRED, Option, Parsed, UsageError
 from manage.common.xml_result import XmlTag
 from manage.geo_tickets.ticket_changes import change_ticket, delete_ticket_state
-from manage.geo_tickets.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
+from manage.geo_tickets.tickets import (
+    LAST_GRANTED,
+    SWITCHES,
+    TicketAttributes,
+    ticket_constraints,
+    ticket_states,
+    tickets,
+)
 from manage.state.status.text_layout import format_timestamp
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"
@@ -129,7 +136,7 @@ def _ticket_tag(holder: XmlTag, ticket: TicketAttributes) -> None:
 
 def _show_state(call: ToolCall, root: Element) -> int:
     name = call.given.get("ticket")
-    found = states(root, name)
+    found = ticket_states(root, name)
     if name and len(found) > 1:
         raise Failure(exit_codes.MULTIPLE, f"ticket '{name}' has {len(found)} states, expected one")
     if not found:
@@ -148,7 +155,7 @@ def _show_state(call: ToolCall, root: Element) -> int:
 
 
 def _show_constraints(call: ToolCall, root: Element) -> int:
-    found = constraints(root, call.given.get("ticket"))
+    found = ticket_constraints(root, call.given.get("ticket"))
     if not found:
         raise Failure(exit_codes.NO_SUCH, "Could not show ticket constraints: No such device or address")
     if call.as_xml:

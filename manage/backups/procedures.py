@@ -27,7 +27,12 @@ from manage.nodes.joining.config_file_transfer import JoinFiles
 from manage.nodes.joining.host_facts import other_software, this_machine
 from manage.nodes.joining.machine_setup import has_cluster
 from manage.nodes.joining.messages import Finding
-from manage.nodes.joining.setup_steps import finish, refuse_findings, refuse_running, roll_back_interrupted_join
+from manage.nodes.joining.setup_steps import (
+    finish_node_setup,
+    refuse_findings,
+    refuse_running,
+    roll_back_interrupted_join,
+)
 from manage.procedures.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 
 _RESERVED_BYTES = 48 << 20
@@ -119,7 +124,7 @@ def restore(context: ProcedureContext, path: Path, moved: dict[str, str], *, is_
         restoring.restore(
             node.files, saved.origin, directories, context.info, engine=node.config.engine, put_services=put_services
         )
-    finish(context, entrance)
+    finish_node_setup(context, entrance)
     console = _start_console(context, saved.origin)
     _report_next_steps(context, [name for name in node.nodes if name != here.name], heard, saved.origin)
     return console

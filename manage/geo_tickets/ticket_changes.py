@@ -12,7 +12,13 @@ from ipc import exit_codes
 from manage.cib_backend import Backend, BackendError
 from manage.common.action_error import ActionError
 from manage.geo_tickets.booth_leases import is_lease, is_managed_by_booth
-from manage.geo_tickets.tickets import TicketAttributes, change, removal, states, tickets
+from manage.geo_tickets.tickets import (
+    TicketAttributes,
+    ticket_change_request,
+    ticket_deletion_request,
+    ticket_states,
+    tickets,
+)
 
 
 def change_ticket(
@@ -36,7 +42,7 @@ def change_ticket(
         wanted = {**wanted, LEASE: wanted[EXPIRES]}
     elif "granted" in wanted:
         removed = [*removed, LEASE]
-    _apply(backend, [change(root, name, wanted, removed)])
+    _apply(backend, [ticket_change_request(root, name, wanted, removed)])
 
 
 def check_manual_grant(root: Element, name: str) -> None:
@@ -59,11 +65,11 @@ def delete_ticket_state(backend: Backend, root: Element, name: str, *, force: bo
 
     Raise ActionError if the ticket is unknown. Also raise it if the ticket is granted, unless `force` is set.
     """
-    if not states(root, name):
+    if not ticket_states(root, name):
         raise ActionError(exit_codes.NO_SUCH, f"No such ticket '{name}'")
     if tickets(root)[name].granted and not force:
         raise ActionError(exit_codes.INSUFFICIENT_PRIVILEGES, f"Ticket '{name}' is granted", _revoking(name))
-    _apply(backend, [removal(name)])
+    _apply(backend, [ticket_deletion_request(name)])
 
 
 def _apply(backend: Backend, requests: list[Request]) -> None:

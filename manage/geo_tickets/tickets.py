@@ -46,14 +46,14 @@ class TicketAttributes:
         return leading_integer(self.attributes.get(LAST_GRANTED))
 
 
-def states(root: Element, name: str = "") -> list[Element]:
+def ticket_states(root: Element, name: str = "") -> list[Element]:
     """Return the `ticket_state` elements, or only those of one ticket."""
     holders = root.findall("status/tickets")
     found = [state for holder in holders for state in children(holder) if state.tag == "ticket_state"]
     return [state for state in found if not name or state.get("id") == name]
 
 
-def constraints(root: Element, name: str = "") -> list[Element]:
+def ticket_constraints(root: Element, name: str = "") -> list[Element]:
     """Return the `rsc_ticket` constraints, or only those of one ticket."""
     found = list(root.iterfind("configuration/constraints//rsc_ticket"))
     return [element for element in found if not name or element.get("ticket") == name]
@@ -62,22 +62,22 @@ def constraints(root: Element, name: str = "") -> list[Element]:
 def tickets(root: Element) -> dict[str, TicketAttributes]:
     """Return all tickets by ID, including tickets that appear only in constraints."""
     found: dict[str, TicketAttributes] = {}
-    for state in states(root):
+    for state in ticket_states(root):
         attributes = {str(key): str(value) for key, value in state.attrib.items() if key != "id"}
         identity = state.get("id", "")
         found.setdefault(identity, TicketAttributes(identity, {})).attributes.update(attributes)
-    for constraint in constraints(root):
+    for constraint in ticket_constraints(root):
         identity = constraint.get("ticket", "")
         found.setdefault(identity, TicketAttributes(identity, {}))
     return found
 
 
-def change(root: Element, name: str, wanted: dict[str, str], removed: list[str]) -> Request:
+def ticket_change_request(root: Element, name: str, wanted: dict[str, str], removed: list[str]) -> Request:
     """Return the request that sets and removes attributes of a ticket, creating it if necessary.
 
     A newly granted ticket also gets a `last-granted` timestamp.
     """
-    present = next(iter(states(root, name)), None)
+    present = next(iter(ticket_states(root, name)), None)
     wanted = dict(wanted)
     if is_true(wanted.get("granted")) and not (present is not None and is_true(present.get("granted"))):
         wanted[LAST_GRANTED] = str(int(time.time()))
@@ -91,6 +91,6 @@ def change(root: Element, name: str, wanted: dict[str, str], removed: list[str])
     return Request(op="replace", section="status", xml=to_line(state).encode())
 
 
-def removal(name: str) -> Request:
+def ticket_deletion_request(name: str) -> Request:
     """Return the request that deletes all state of a ticket."""
     return Request(op="delete", section="status", xml=to_line(new_element("ticket_state", {"id": name})).encode())

@@ -26,7 +26,7 @@ def reopen_logs(directories: NodeDirectories) -> None:
     """Reopen the logs of the member or remote node, if one runs here. Raises Failure, OSError."""
     if not is_remote_machine(directories.config):
         _reopen_on_member(directories)
-    elif pid := remoted_control.process(directories):
+    elif pid := remoted_control.running_pid(directories):
         os.kill(pid, signal.SIGHUP)
 
 

@@ -135,10 +135,10 @@ def _wait(attempt: Callable[[], str], notify: Callable[[str], None]) -> None:
         if holder != announced:
             notify(f"waiting for {holder}")
         announced = holder
-        pause()
+        sleep_before_retry()
 
 
-def pause() -> None:
+def sleep_before_retry() -> None:
     """Sleep before the next attempt to take the lock, for a random time so that competing processes do not collide
     again.
     """

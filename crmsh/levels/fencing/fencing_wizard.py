@@ -26,10 +26,10 @@ from manage.fencing.devices.fence_device_setup import (
     InvalidDeviceArgument,
     MissingParameter,
     check_devices_locally,
-    devices,
-    lines,
-    parse,
-    questions,
+    configuration_lines,
+    missing_parameters,
+    parse_device_arguments,
+    plan_devices,
     require_separate_bmcs,
 )
 from manage.health.checks_on_nodes import misdirected_bmcs
@@ -74,7 +74,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     metadata = _metadata(agent)
     known = next((choice.values for choice in found if choice.agent == agent), ())
     try:
-        given = parse([*(f"{name}={value}" for name, value in known), *arguments[1:]], nodes, metadata)
+        given = parse_device_arguments([*(f"{name}={value}" for name, value in known), *arguments[1:]], nodes, metadata)
     except InvalidDeviceArgument as error:
         raise CommandError(str(error)) from None
     if lacking:
@@ -82,7 +82,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
         if skipped := [node for node in given.own if node not in lacking]:
             session.info(f"skipping nodes that already have a fencing device: {', '.join(skipped)}")
     _complete(session, metadata, nodes, given)
-    made = devices(agent, metadata, nodes, given)
+    made = plan_devices(agent, metadata, nodes, given)
     taken = [device.id for device in made if session.copy.find(device.id) is not None]
     if taken and not lacking:
         raise CommandError(
@@ -95,7 +95,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     has_arbiter = session.backend.live and bool(quorum_evidence(session.backend).arbiter)
     advice = setup_advice(session.copy.document, made, has_arbiter=has_arbiter)
     try:
-        load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
+        load_objects(session.copy, [parse_line(line) for line in configuration_lines(made)], "update")
         _reject_swapped_bmcs(session)
         _warn_of_levels(session, nodes)
         _configure(session)
@@ -160,7 +160,7 @@ def _metadata(agent: str) -> AgentMetadata:
 
 def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: DeviceArguments) -> None:
     """Prompt for missing parameters. Raise CommandError if a required one is not supplied."""
-    wanted = questions(metadata, nodes, given)
+    wanted = missing_parameters(metadata, nodes, given)
     if not can_prompt(session):
         missing = [each for each in wanted if each.required]
         if missing:

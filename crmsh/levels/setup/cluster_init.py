@@ -22,7 +22,7 @@ from ipc.system.node_name import local_node_name
 from manage.common.option_parser import Parsed
 from manage.fencing.devices.fence_agent_detection import suggest_agents
 from manage.nodes.joining.host_facts import interfaces
-from manage.nodes.joining.interface_matching import find_interface, networks
+from manage.nodes.joining.interface_matching import default_link_interfaces, find_interface
 from manage.nodes.joining.invitation_control import VALID_MIN
 from manage.nodes.joining.messages import File, Interface
 from manage.nodes.joining.static_cluster import KEY_CHARACTERS_MIN, local_links, parse_nodes
@@ -173,7 +173,7 @@ def _ask(session: ShellSession, question: str, default: str) -> str:
 def _links(session: ShellSession, named: Sequence[str], only_ipv6: bool) -> list[Interface]:
     """Return the interfaces to use as cluster links, prompting if there is a choice."""
     every = [each for each in interfaces() if is_ipv6(each.address) or not only_ipv6]
-    found = networks(every)
+    found = default_link_interfaces(every)
     if not found:
         raise CommandError(
             f"no network interface is up and has an {'IPv6' if only_ipv6 else 'IP'} address: check with 'ip address'"

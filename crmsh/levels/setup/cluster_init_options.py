@@ -27,7 +27,7 @@ from heartbeat.config.initial_timeouts import FAST, PATIENT, InitialTimeouts
 from heartbeat.messages import Engine
 from manage.common.option_parser import REQUIRED, Option, Parsed
 from manage.nodes.joining.host_facts import interfaces
-from manage.nodes.joining.interface_matching import networks
+from manage.nodes.joining.interface_matching import default_link_interfaces
 from manage.nodes.remote_execution.ssh_logins import SshLogins
 from manage.nodes.setup import firewall, ssh_access
 from manage.stack.corosync.node_list import TRANSPORTS
@@ -221,7 +221,10 @@ def _engine(options: Parsed, stages: list[Stage]) -> Engine | None:
 def complete(_session: ShellSession, before: list[str], _text: str) -> list[Completion]:
     """Return tab completions for `cluster init`: its options, or this machine's networks as option values."""
     if before and before[-1] in ("-i", "--interface"):
-        return [Completion(each.device, f"{each.address}/{each.prefix}") for each in networks(list(interfaces()))]
+        return [
+            Completion(each.device, f"{each.address}/{each.prefix}")
+            for each in default_link_interfaces(list(interfaces()))
+        ]
     if before[-1:] == ["--engine"]:
         return [Completion("heartbeat", "the native stack"), Completion("corosync", "for cluster filesystems")]
     if before and any(before[-1] in each.names for each in OPTIONS if each.value == REQUIRED):

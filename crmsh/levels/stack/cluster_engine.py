@@ -24,7 +24,7 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
     reject_on_remote_node("engine")
     directories, status = NodeDirectories.from_environment(), ask_heartbeat(exit_codes.NO_PERMISSION)
     if not arguments:
-        name = status.engine if status else cluster_stack_switch.configuration(directories).engine
+        name = status.engine if status else cluster_stack_switch.read_local_ha_cf(directories).engine
         session.report(Value(name), name)
         return
     wanted = next((each for each in ENGINES if each == arguments[0]), None)

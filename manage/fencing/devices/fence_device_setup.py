@@ -44,7 +44,7 @@ class DeviceArguments(Struct):
         return self.own.get(node, {}).get(name) or self.common.get(name, "")
 
 
-def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -> DeviceArguments:
+def parse_device_arguments(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -> DeviceArguments:
     """Parse fence device arguments of the forms `NAME=VALUE` and `NODE:NAME=VALUE`. Raises `InvalidDeviceArgument`."""
     known = [parameter.name for parameter in metadata.parameters]
     given = DeviceArguments({}, {})
@@ -74,7 +74,7 @@ class MissingParameter(Struct, frozen=True):
     required: bool
 
 
-def questions(metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[MissingParameter]:
+def missing_parameters(metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[MissingParameter]:
     """Return the parameters that the user still has to supply, with address and credentials first."""
     own_address = is_bmc_agent(metadata)
     found: list[MissingParameter] = []
@@ -106,7 +106,7 @@ def _rank(parameter: AgentParameter) -> int:
     return USUAL.index(parameter.name) if parameter.name in USUAL else len(USUAL)
 
 
-def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[Device]:
+def plan_devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[Device]:
     """Return one device per node if the agent controls a BMC, otherwise one device for all nodes."""
     if is_bmc_agent(metadata):
         return [
@@ -136,7 +136,7 @@ def check_devices_locally(made: Sequence[Device], nodes: Sequence[str]) -> list[
     return list(checkup.answers.values())
 
 
-def lines(made: Sequence[Device]) -> list[str]:
+def configuration_lines(made: Sequence[Device]) -> list[str]:
     """Return the crm lines that define the devices and enable fencing."""
     return [*(_line(device.id, device.agent, device.parameters) for device in made), "property stonith-enabled=true"]
 

@@ -22,7 +22,7 @@ _ABSENT = 66
 _SHOW = f'[ -e "$1/{MEMBER}" ] || exit {_ABSENT}; exec cat "$1/$2"'
 
 
-def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding]:
+def distribute_ca(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding]:
     """Give all members the same CA files, and return any remaining problems. Raises Failure."""
     directory, others = config / DIRECTORY, _others(members)
     if not (directory / MEMBER).exists() and not fetch(config, members):

@@ -14,7 +14,7 @@ _DEVICES_AFTER = re.compile(r"^(\s*(bcast|udp|mcast6?|ucast6?)\s+)([^#]*)", re.I
 _ZONE = re.compile(r"(?<!\w)(fe[89ab][0-9a-f]:[0-9a-f:]+%)([^\s,#]+)", re.IGNORECASE)
 
 
-def offers(
+def native_link_offers(
     config: HaConfig, interfaces: Sequence[Interface], ipv6: Mapping[Link, str] | None = None
 ) -> list[LinkOffer]:
     """Return the description of this cluster's links that is sent to a joining node.
@@ -70,7 +70,7 @@ def find_interface(word: str, interfaces: Sequence[Interface]) -> Interface | No
     return None
 
 
-def networks(interfaces: Sequence[Interface]) -> list[Interface]:
+def default_link_interfaces(interfaces: Sequence[Interface]) -> list[Interface]:
     """Return the default link addresses for a new cluster, one per interface.
 
     Use IPv4 if the machine has any IPv4 address, otherwise IPv6, and link-local addresses only as a last resort.

@@ -24,7 +24,7 @@ from manage.nodes.joining.messages import (
     Running,
     TryPaths,
 )
-from manage.procedures.cluster_lock import ClusterLock, pause
+from manage.procedures.cluster_lock import ClusterLock, sleep_before_retry
 
 NEXT_S = 600.0
 """The timeout between two messages. It is long because the user may have to answer a prompt."""
@@ -90,7 +90,7 @@ class JoinSession:
         join would make that list outdated.
         """
         while holder := self._lock.try_acquire():
-            pause()
+            sleep_before_retry()
             self._visitor.answer(Busy(holder))
             if not isinstance(self._visitor.receive(NEXT_S), Knock):
                 raise ValueError("expected another Knock message")

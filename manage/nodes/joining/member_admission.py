@@ -27,7 +27,7 @@ from manage.nodes.attributes_and_standby import add_node, change_attribute, node
 from manage.nodes.joining import corosync_join, sbd_join
 from manage.nodes.joining.config_file_transfer import HA_CF, shared_files
 from manage.nodes.joining.host_facts import addresses_of, this_machine
-from manage.nodes.joining.interface_matching import offers
+from manage.nodes.joining.interface_matching import native_link_offers
 from manage.nodes.joining.join_checks import about_bundles, about_pending_edits, about_resolving, same_but_for_case
 from manage.nodes.joining.managed_services import managed_services
 from manage.nodes.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
@@ -139,7 +139,7 @@ class MemberAdmission:
             port = config.streamport or config.udpport
             return corosync_join.offers(corosync_here.read_root(), this_machine().interfaces, port)
         try:
-            return offers(config, this_machine().interfaces, own_ipv6_addresses(config.links))
+            return native_link_offers(config, this_machine().interfaces, own_ipv6_addresses(config.links))
         except LinkError as error:
             raise Failure(exit_codes.CONFIG, f"{self._directories.config / HA_CF}: {error}") from None
 

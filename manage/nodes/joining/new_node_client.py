@@ -59,7 +59,7 @@ class JoinFindings(Struct, frozen=True):
     """The local interface for each link of the cluster."""
 
 
-def examine(
+def run_join_checks(
     host: InviterConnection, token: JoinToken, tell: Callable[[str], None], networks: Sequence[str] = ()
 ) -> JoinFindings:
     """Send the join token to the inviting node, and run the checks that precede a join.
@@ -80,7 +80,7 @@ def examine(
     travelled_ms = round((time.monotonic() - begun) * 1000)
     own = {*(each.address for each in here.interfaces), *here.other_addresses}
     # A remote node that renews its certificate runs resources under the cluster's control.
-    is_new = not remoted_control.process(NodeDirectories.from_environment())
+    is_new = not remoted_control.running_pid(NodeDirectories.from_environment())
     known = (*welcome.findings, *(about_local_copies(welcome.services, own) if is_new else ()))
     if welcome.remote is not None:
         if networks:

@@ -81,7 +81,9 @@ def require_joined_members(backend: Backend) -> None:
         raise Failure(exit_codes.UNAVAILABLE, "some members are still joining. Try again in a few seconds")
 
 
-def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str, standby: bool = False) -> None:
+def record_remote_node(
+    copy: WorkingCopy, name: str, certificate: str, connection_to: str, standby: bool = False
+) -> None:
     """Record a remote node's certificate fingerprint in the configuration.
 
     If `connection_to` is set, also add a connection resource for that address.
@@ -143,7 +145,7 @@ class RemoteAdmission:
         _, known = self._checked()
         self._reach(known)
         connection_to = "" if known is not None or self._guest else self._address
-        edit(self._backend, lambda copy: enter(copy, self.name, self._certificate, connection_to, standby))
+        edit(self._backend, lambda copy: record_remote_node(copy, self.name, self._certificate, connection_to, standby))
 
     def _checked(self) -> tuple[Document, ConfiguredRemote | None]:
         """Check again that the remote node can be added, since the cluster may have changed after the invitation.

@@ -16,7 +16,7 @@ def join_as_remote(
 ) -> None:
     """Install the issued certificate and start the remote daemon. On error, undo all changes and re-raise."""
     directories = NodeDirectories.from_environment()
-    ran_before = bool(remoted_control.process(directories))
+    ran_before = bool(remoted_control.running_pid(directories))
     if ran_before:
         tell("stopping this remote node; its services will move to other nodes")
         remoted_control.stop(directories)

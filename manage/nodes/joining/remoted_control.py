@@ -41,7 +41,7 @@ def settings_for(port: int) -> list[File]:
     return [] if port == DEFAULT_PORT else [File("config", SETTINGS, f"{_PORT}={port}\n".encode(), 0o644)]
 
 
-def process(directories: NodeDirectories) -> int:
+def running_pid(directories: NodeDirectories) -> int:
     """Return the PID of the daemon that listens on this machine's socket for command-line tools, or 0 if none does."""
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as asking:
         asking.settimeout(START_S_MAX)
@@ -52,7 +52,7 @@ def process(directories: NodeDirectories) -> int:
 
 def start(directories: NodeDirectories) -> None:
     """Start the remote daemon and wait until it accepts connections. Raises Failure."""
-    if process(directories):
+    if running_pid(directories):
         return
     machine_context(directories.config)  # Check first, since systemd would not report the cause.
     child, log = None, f"journalctl -u {REMOTE}"
@@ -63,8 +63,8 @@ def start(directories: NodeDirectories) -> None:
             raise _no_start(log) from None
     else:
         child, log = _start_without_systemd(directories), str(directories.log / _OUTPUT)
-    wait_for(lambda: process(directories) or (child is not None and child.poll() is not None), START_S_MAX, 0.05)
-    if not process(directories):
+    wait_for(lambda: running_pid(directories) or (child is not None and child.poll() is not None), START_S_MAX, 0.05)
+    if not running_pid(directories):
         raise _no_start(log)
     if child is not None:
         child.returncode = 0  # The process is detached, so Popen must not wait for it.
@@ -108,7 +108,7 @@ def stop(directories: NodeDirectories) -> None:
     """
     if has_unit(REMOTE):
         systemctl("stop", REMOTE, timeout_s=STOP_S_MAX)
-    if not (number := process(directories)):
+    if not (number := running_pid(directories)):
         return
     try:
         with closing_descriptor(syscalls.pidfd_open(number)) as handle:

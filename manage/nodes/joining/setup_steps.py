@@ -80,7 +80,7 @@ def confirm_corosync_files(context: ProcedureContext) -> None:
         )
 
 
-def finish(context: ProcedureContext, entrance: JoinFiles) -> None:
+def finish_node_setup(context: ProcedureContext, entrance: JoinFiles) -> None:
     """Finish setting up a new node.
 
     Keep a backup of the replaced files, make the standard cluster commands run Pacekeeper's tools, and enable start at

@@ -92,10 +92,10 @@ def unsafe_promotions(run: Run, fates: Sequence[Fate]) -> Iterator[str]:
 def health_problems(backend: Backend) -> list[str]:
     """Describe the findings that make `crm cluster health` fail, and the monitors whose failure is being tolerated."""
     found = (each for each in examine(backend)[1] if each.level == WRONG or each.code == "failures.tolerating")
-    return described(found)
+    return finding_messages(found)
 
 
-def described(findings: Iterable[Finding]) -> list[str]:
+def finding_messages(findings: Iterable[Finding]) -> list[str]:
     """Return the text of each finding with its advice."""
     return [each.remedy.after(each.text) if each.remedy else each.text for each in findings]
 

@@ -76,7 +76,7 @@ def plan(
     objections += checks.in_place_objections(backend, run, run.pending) if run.no_downtime else ()
     # An update may still replace the installed version.
     upgrade = [] if objections or run.update else checks.upgrade_findings(run, run.pending)
-    objections += checks.described(obstacles(upgrade))
+    objections += checks.finding_messages(obstacles(upgrade))
     objections += (
         f"{each.name} is not online" for each in status.nodes if each.name in run.pending and not each.online
     )
@@ -92,7 +92,7 @@ def plan(
     nodes = predict(document, run, int(time.time()))
     run.pending = [each.node for each in nodes]
     warnings = [text for each in results for text in each.remarks]
-    warnings += checks.described(each for each in upgrade if each.level == RISK)
+    warnings += checks.finding_messages(each for each in upgrade if each.level == RISK)
     warnings += (
         f"the pgsql agent will not restart {each.resource} on {each.place} until that former primary is rebuilt. "
         "See 'crm help manual rolling-restart'"

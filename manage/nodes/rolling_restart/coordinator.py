@@ -248,14 +248,14 @@ class Coordinator:
         """Stop the run if the node's installed version would cause harm, and wait if the check is incomplete."""
         run = self._run
         found = checks.upgrade_findings(run, [run.node])
-        if harm := checks.described(each for each in found if each.level == WRONG):
+        if harm := checks.finding_messages(each for each in found if each.level == WRONG):
             if run.update:  # The remedy may be another package, so a resumed run repeats the update.
                 run.phase, run.attempt = "update", run.attempt + 1
             self._end("stopped", f"the upgrade check has failed: {'; '.join(harm)}")
             return False
-        if not self._passes(checks.described(obstacles(found))):
+        if not self._passes(checks.finding_messages(obstacles(found))):
             return False
-        for text in checks.described(each for each in found if each.level == RISK and run.update):
+        for text in checks.finding_messages(each for each in found if each.level == RISK and run.update):
             self._report(f"warning: {text}")  # Without an update, the plan has shown it.
         return True
 

@@ -33,7 +33,7 @@ from manage.nodes.joining.messages import File, Interface
 from manage.nodes.joining.setup_steps import (
     confirm_corosync_files,
     corosync_conflicts,
-    finish,
+    finish_node_setup,
     refuse_findings,
     refuse_running,
     roll_back_interrupted_join,
@@ -118,7 +118,7 @@ def keep_existing(context: ProcedureContext, name: str, engine: Engine | None) -
     if not context.dry_run:
         if setup.state == "stopped":
             node_service_control.start()
-        finish(context, entrance)
+        finish_node_setup(context, entrance)
     return ExistingCluster(SetupResult("changed"))
 
 
@@ -248,7 +248,7 @@ def _start(context: ProcedureContext, files: Sequence[File], name: str, engine: 
             create_cluster(context.backend, entrance, files, name, engine)
         else:
             start_node(entrance, files, engine)
-    finish(context, entrance)
+    finish_node_setup(context, entrance)
 
 
 def _check_corosync_links(context: ProcedureContext, links: Sequence[Interface], transport: str) -> None:

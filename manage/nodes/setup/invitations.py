@@ -48,10 +48,10 @@ def _prepare_for_remote(context: ProcedureContext, name: str, kind: Kind) -> Non
     document, members = context.backend.parsed(), context.backend.client().state().members
     check_remote_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config
-    found = ca_distribution.share(config, members, in_use=is_in_use(document))
+    found = ca_distribution.distribute_ca(config, members, in_use=is_in_use(document))
     refuse_findings(context, found, f"{name} was not invited, because some members would be unable to connect to it")
     if found:  # forced despite problems: the certificate authority may be lost
-        ca_distribution.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
+        ca_distribution.distribute_ca(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
     if any(node.uname == name and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document)):
         context.info(
             f"{name} already has a certificate, which stays valid until a machine uses the new token to join "

@@ -20,13 +20,13 @@ from manage.nodes.joining.host_facts import other_software, remote_port_conflict
 from manage.nodes.joining.join_checks import about_name
 from manage.nodes.joining.machine_setup import has_cluster
 from manage.nodes.joining.messages import Finding, RemoteOffer
-from manage.nodes.joining.new_node_client import JoinFindings, examine, has_joined, join_as_member
+from manage.nodes.joining.new_node_client import JoinFindings, has_joined, join_as_member, run_join_checks
 from manage.nodes.joining.remote_node_client import join_as_remote
 from manage.nodes.joining.repeated_join import confirm_membership, is_used_token, remember_token
 from manage.nodes.joining.setup_steps import (
     confirm_corosync_files,
     corosync_conflicts,
-    finish,
+    finish_node_setup,
     refuse_findings,
     refuse_running,
     roll_back_interrupted_join,
@@ -60,13 +60,13 @@ def join_cluster(
         if options.if_needed:
             _require_membership(context, where, token)
         context.info(f"{here} has already joined")
-        finish(context, entrance)
+        finish_node_setup(context, entrance)
         return SetupResult("changed")
     roll_back_interrupted_join(context, entrance)
     is_remote = is_remote_machine(directories.config)
     if options.if_needed and (is_remote or has_cluster()):
         _require_membership(context, where, token)
-        runs = bool(remoted_control.process(directories)) or machine_setup(context.backend).state == "running"
+        runs = bool(remoted_control.running_pid(directories)) or machine_setup(context.backend).state == "running"
         return report_unchanged(context, f"{here} has already joined", is_stopped=not runs)
     if not is_remote:
         refuse_running(context)
@@ -79,7 +79,7 @@ def join_cluster(
         firewall.warn_if_closed(context)
     with _connected(where, token, nothing) as inviting:
         context.info("comparing this machine with the cluster nodes and testing the network")
-        examined = examine(inviting, token, context.info, options.networks)
+        examined = run_join_checks(inviting, token, context.info, options.networks)
         welcome, offer = examined.welcome, examined.welcome.remote
         found = [*examined.findings, *_check_node_type(offer, nothing), *corosync_conflicts(welcome.engine)]
         refuse_findings(context, found, nothing)
@@ -90,7 +90,7 @@ def join_cluster(
         else:
             _join_as_remote(context, inviting, offer, entrance, standby)
     remember_token(directories, token)
-    finish(context, entrance)
+    finish_node_setup(context, entrance)
     if offer is not None:
         report_joined(context, offer, welcome.cluster or "the cluster")
         if welcome.services:
@@ -177,7 +177,7 @@ def _check_node_type(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
         raise ProcedureError(
             f"{nothing}: this machine is a member of a cluster, but the token is for a remote node: {way_out}"
         )
-    return [] if remoted_control.process(directories) else list(remote_port_conflicts(offer.port))
+    return [] if remoted_control.running_pid(directories) else list(remote_port_conflicts(offer.port))
 
 
 def _join_as_remote(
@@ -187,7 +187,8 @@ def _join_as_remote(
         "this machine is already a remote node. Installing the new certificate stops the remote node and "
         "moves its resources away"
     )
-    if remoted_control.process(NodeDirectories.from_environment()) and not context.approves(f"T{text[1:]}. Continue?"):
+    is_running = bool(remoted_control.running_pid(NodeDirectories.from_environment()))
+    if is_running and not context.approves(f"T{text[1:]}. Continue?"):
         raise ProcedureError(f"{text}. Nothing was changed: confirm at the prompt, or use -y")
     join_as_remote(inviting, offer, entrance, context.info, standby)
 

@@ -65,7 +65,7 @@ def free_number(*roots: Section) -> int:
     raise BadConf(f"no link number is free, because Corosync supports only {LINKS_MAX} links: remove a link first")
 
 
-def updated(root: Section, link: int, addresses: Mapping[str, str], options: Mapping[str, str]) -> CorosyncLink:
+def updated_link(root: Section, link: int, addresses: Mapping[str, str], options: Mapping[str, str]) -> CorosyncLink:
     """Validate the changes to a new or existing link, and return the result. An empty value removes an option."""
     names, old = [node.name for node in listed(root)], read_links(root).get(link, CorosyncLink(link, {}, {}))
     merged = old.addresses | dict(addresses)

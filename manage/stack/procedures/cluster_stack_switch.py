@@ -32,7 +32,7 @@ from manage.importers.pacemaker_and_heartbeat.corosync_conf import KEY_FILE_DEFA
 from manage.installation.system import pacemaker_detection, sbd_unit
 from manage.nodes.joining.config_file_transfer import FROM_PACEMAKER, HA_CF
 from manage.nodes.joining.host_facts import interfaces
-from manage.nodes.joining.interface_matching import offers
+from manage.nodes.joining.interface_matching import native_link_offers
 from manage.nodes.joining.member_admission import ask_status
 from manage.nodes.restarting.node_restart import restart_local_stack
 from manage.stack.corosync import local_corosync
@@ -65,7 +65,7 @@ def check_can_switch(engine: Engine, directories: NodeDirectories) -> list[str]:
 
     Return the node's addresses to use for Corosync links. Raises Failure.
     """
-    config = configuration(directories)
+    config = read_local_ha_cf(directories)
     _ha_cf_for(engine, directories)
     if engine == "heartbeat":
         return []
@@ -76,7 +76,7 @@ def check_can_switch(engine: Engine, directories: NodeDirectories) -> list[str]:
             exit_codes.CONFIG, f"{running[0]} is already running on this node for another cluster. Stop it first"
         )
     try:
-        links = offers(config, tuple(interfaces()), own_ipv6_addresses(config.links))
+        links = native_link_offers(config, tuple(interfaces()), own_ipv6_addresses(config.links))
     except LinkError as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
     addresses = list(dict.fromkeys(link.address for link in links))
@@ -93,7 +93,7 @@ def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> No
 
     Nothing takes effect yet. Raises Failure or OSError.
     """
-    present = configuration(directories).engine
+    present = read_local_ha_cf(directories).engine
     texts = {present: (directories.config / HA_CF).read_bytes(), engine: _ha_cf_for(engine, directories)}
     if present == "corosync":
         ring = RingFiles(COROSYNC_CONF.read_bytes())  # The existing key file stays in place.
@@ -137,7 +137,7 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
             return True
         return status.view is not None and bool(status.dc)
 
-    if not wait_for(may_stop, configuration(directories).initdead / 1000 + _ELECTS_S_MAX, 1.0):
+    if not wait_for(may_stop, read_local_ha_cf(directories).initdead / 1000 + _ELECTS_S_MAX, 1.0):
         text = (
             "this node has no DC, so stopping the cluster software would also stop its services. "
             "Run 'heartbeat status' to find the cause"
@@ -158,12 +158,12 @@ def clean_up(directories: NodeDirectories) -> None:
     (directories.run / CHANGING).unlink(missing_ok=True)
 
 
-def configuration(directories: NodeDirectories) -> HaConfig:
+def read_local_ha_cf(directories: NodeDirectories) -> HaConfig:
     """Parse the local ha.cf. Raises Failure and OSError."""
     return _checked((directories.config / HA_CF).read_bytes(), directories, "has errors")
 
 
-def ring() -> Corosync:
+def read_local_corosync_conf() -> Corosync:
     """Parse the local corosync.conf. Raises Failure and OSError."""
     return read_corosync_conf(decoded(COROSYNC_CONF.read_bytes()), str(COROSYNC_CONF))
 
@@ -173,8 +173,10 @@ def _ha_cf_for(engine: Engine, directories: NodeDirectories) -> bytes:
     if engine == "corosync":
         text = stack_config_conversion.ha_cf_for_corosync(text)
     else:
-        initdead, name = configuration(directories).initdead, local_node_name()
-        text = stack_config_conversion.ha_cf_for_heartbeat(text, initdead, ring(), name, tuple(interfaces()))
+        initdead, name = read_local_ha_cf(directories).initdead, local_node_name()
+        text = stack_config_conversion.ha_cf_for_heartbeat(
+            text, initdead, read_local_corosync_conf(), name, tuple(interfaces())
+        )
     _checked(encoded(text), directories, f"cannot be converted for 'engine {engine}'")
     return encoded(text)
 

@@ -172,7 +172,7 @@ def _native_stack_obstacles(document: Document) -> Iterator[Finding]:
     for each in document.root.iter("primitive", "template"):
         if what := corosync_dependent_service(each):
             yield Finding(f"resource {each.get('id')} is {what}, which requires Corosync", "stop and delete it first")
-    if model := cluster_stack_switch.ring().quorum_device:
+    if model := cluster_stack_switch.read_local_corosync_conf().quorum_device:
         yield Finding(
             f"a quorum device ({model}) is configured",
             "remove the quorum device first; you can replace it with an arbiter afterwards",
@@ -199,9 +199,9 @@ def _convert(
     directories: NodeDirectories,
 ) -> tuple[NewStack, RingFiles]:
     """Return the settings of the new stack, and the files that all nodes need for it."""
-    config = cluster_stack_switch.configuration(directories)
+    config = cluster_stack_switch.read_local_ha_cf(directories)
     if wanted == "heartbeat":
-        corosync = cluster_stack_switch.ring()
+        corosync = cluster_stack_switch.read_local_corosync_conf()
         for name in corosync.of_votes:
             context.warning(
                 f"corosync.conf: {name} is not migrated, because the native stack gives each node exactly one vote"

@@ -43,7 +43,8 @@ def put(
     with _changing(context, "add" if existing is None else "update") as rollout:
         root, before = rollout.root, rollout.text
         number = link_settings.free_number(root) if existing is None else _existing(root, existing)
-        old, link = link_settings.read_links(root).get(number), link_settings.updated(root, number, addresses, options)
+        old = link_settings.read_links(root).get(number)
+        link = link_settings.updated_link(root, number, addresses, options)
         if link == old:
             # An interrupted command may have missed the reload.
             rollout.change(lambda text: text, trial=context.dry_run)

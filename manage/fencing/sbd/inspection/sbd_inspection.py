@@ -21,7 +21,7 @@ from manage.fencing.sbd.inspection.disks_and_daemons import (
     watched_uuids,
 )
 from manage.fencing.sbd.inspection.multipath import read_multipath_timeouts
-from manage.fencing.sbd.inspection.shared_disks import resolved
+from manage.fencing.sbd.inspection.shared_disks import resolve_symlinks
 from manage.nodes.remote_execution.run_on_nodes import map_nodes
 from stonith.device import Device
 from stonith.sbd import SETTINGS, device_disks
@@ -57,7 +57,7 @@ def read_disks(document: Document, daemons: Sequence[SbdDaemon]) -> list[SbdNode
     def read(daemon: SbdDaemon) -> SbdNode:
         node, disks = daemon.node, [*named, *daemon.disks, *daemon.watched]
         uuids = {disk: read_uuids([node], disk)[node] for disk in daemon.disks}
-        paths = dict(zip(disks, resolved(node, disks), strict=False))
+        paths = dict(zip(disks, resolve_symlinks(node, disks), strict=False))
         multipath = read_multipath_timeouts(node, daemon.disks)
         return SbdNode(daemon, read_timeouts(node, daemon.disks), uuids, paths, multipath)
 

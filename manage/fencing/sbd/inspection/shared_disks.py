@@ -28,7 +28,7 @@ def split_disks(values: Iterable[str]) -> list[str]:
     return [device_path(disk.strip()) for value in values for disk in value.removesuffix(";").split(";")]
 
 
-def resolved(node: str, disks: Sequence[str]) -> list[str]:
+def resolve_symlinks(node: str, disks: Sequence[str]) -> list[str]:
     """Return the disks' paths without symbolic links. Raises Failure."""
     return (
         run_everywhere([node], ["readlink", "-m", "--", *disks], "cannot resolve the disk names")[node].splitlines()
@@ -44,7 +44,7 @@ def with_partitions(node: str, disks: Sequence[str]) -> set[str]:
         if disks
         else []
     )
-    return {*resolved(node, disks), *(name for ran in listed for name in ran.out.split())}
+    return {*resolve_symlinks(node, disks), *(name for ran in listed for name in ran.out.split())}
 
 
 def require_disks(nodes: Sequence[str], disks: Sequence[str]) -> None:
@@ -53,7 +53,7 @@ def require_disks(nodes: Sequence[str], disks: Sequence[str]) -> None:
         if missing := [ran.node for ran in run_on(nodes, ["test", "-b", device_path(disk)], TIMEOUT_S) if ran.code]:
             text = f"{disk} is not a disk on {', '.join(missing)}: it needs the same name on every node"
             raise Failure(exit_codes.ERROR, text)
-    paths = resolved(nodes[0], disks)
+    paths = resolve_symlinks(nodes[0], disks)
     if repeated := [path for path in paths if paths.count(path) > 1]:
         raise Failure(exit_codes.ERROR, f"the disk {repeated[0]} is listed twice: name each disk once")
 

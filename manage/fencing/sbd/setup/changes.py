@@ -453,7 +453,7 @@ def purge(context: ProcedureContext, nodes: list[str]) -> None:
 def remove(context: ProcedureContext, nodes: list[str], *, stops_daemons: bool) -> None:
     """Delete the SBD fence devices, and remove the disks from every node's settings."""
     fencing = list(sbd_devices(read_copy(context.backend)))
-    timing.disable(context, nodes)
+    timing.remove_automatic_delays(context, nodes)
     # Delete the fence devices before the nodes stop watching the disks.
     edit(context.backend, lambda copy: copy.delete(fencing, force=True) if fencing else None, context.force)
     if fencing:

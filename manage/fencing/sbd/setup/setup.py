@@ -112,7 +112,7 @@ def _set_up_disks(context: ProcedureContext, wanted: SbdSetup, nodes: list[str])
     if sharing := changes.sharing_watchdog(daemons, request.watchdog):
         diskless.disable(context, sharing)
     changes.apply_now(context, plan, enables_fencing=True)
-    timing.enable(context, daemons)
+    timing.enable_automatic_delays(context, daemons)
     settle(context)
 
 

@@ -143,7 +143,7 @@ def _write_settings(nodes: list[str], values: dict[str, str]) -> None:
     change_everywhere(nodes, SETTINGS, partial(with_settings, values=values))
 
 
-def enable(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> None:
+def enable_automatic_delays(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> None:
     """Make the timing automatic, unless the administrator has turned that off. Raises Failure."""
     if all(has_automatic_timing(each.settings) for each in daemons if each.settings.get(TIMING)):
         _write_settings([each.node for each in daemons], {TIMING: "auto"})
@@ -156,12 +156,12 @@ def enable_for_new_device(context: ProcedureContext) -> None:
         with exclusive(context, "the update of the SBD delays"):
             daemons = sbd.query_sbd_daemons(known_nodes(context.backend))
             if all(each.disks and not start_delay_of(each.settings, msgwait_s=1) for each in daemons):
-                enable(context, daemons)
+                enable_automatic_delays(context, daemons)
     except Failure as error:  # The wizard itself has succeeded.
         context.warning(f"the SBD start delay was not set ({error.text}): run 'crm cluster health'")
 
 
-def disable(context: ProcedureContext, nodes: list[str]) -> None:
+def remove_automatic_delays(context: ProcedureContext, nodes: list[str]) -> None:
     """Remove the automatic delays before SBD is purged. Raises Failure."""
     if automatic := [each.node for each in sbd.query_sbd_daemons(nodes) if has_automatic_timing(each.settings)]:
         edit(context.backend, sbd_delays.remove_race_delays, context.force)
@@ -174,7 +174,7 @@ def disable(context: ProcedureContext, nodes: list[str]) -> None:
 
 
 @contextmanager
-def updating(context: ProcedureContext) -> Iterator[None]:
+def updating_delays(context: ProcedureContext) -> Iterator[None]:
     """Recalculate the delays after a `with` block that has changed the cluster's layout."""
     before = _automatic_layout(context)
     yield

@@ -25,7 +25,7 @@ from lrmd.systemd import drop_in
 from manage.cib_backend import BackendError
 from manage.configuration.checks.verify import verify_cib
 from manage.frontend.actions.dry_run import MemoryBackend
-from manage.geo_tickets.tickets import change, tickets
+from manage.geo_tickets.tickets import ticket_change_request, tickets
 from manage.importers.pacemaker_and_heartbeat import cib_secrets, from_pacemaker, systemd_settings, ticket_transfer
 from manage.importers.pacemaker_and_heartbeat.config_conversion import options_of, our_authkeys, our_cib, our_ha_cf
 from manage.importers.pacemaker_and_heartbeat.corosync_conf import read_corosync_conf
@@ -299,7 +299,7 @@ def test_ticket_is_transferred_again_only_if_changed():
     old, new = theirs(), theirs()
 
     def switch(document, name, granted):
-        apply_requests(document, [change(document.root, name, {"granted": granted}, [])])
+        apply_requests(document, [ticket_change_request(document.root, name, {"granted": granted}, [])])
 
     def a_node_comes():
         left = old.copy()

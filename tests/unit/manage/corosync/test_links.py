@@ -9,7 +9,7 @@ from ipc.tool_error import Failure
 from manage.stack.corosync import link_rollout, local_corosync
 from manage.stack.corosync.config_rollout import Rollout
 from manage.stack.corosync.link_rollout import LinkRollout
-from manage.stack.corosync.link_settings import read_links, updated
+from manage.stack.corosync.link_settings import read_links, updated_link
 from tests.unit.manage.corosync.test_rollout import Members
 
 NEW = {"n1": "10.1.0.1", "n2": "10.1.0.2"}
@@ -39,7 +39,7 @@ class Network(Members):
         return LinkRollout(Rollout(self), lambda _: None)
 
     def put(self, number, addresses, **options):
-        self.rollout().put(updated(local_corosync.read_root(), number, addresses, options))
+        self.rollout().put(updated_link(local_corosync.read_root(), number, addresses, options))
 
     def steps(self):
         return [list(read_links(parse(text))) for text in self.texts]

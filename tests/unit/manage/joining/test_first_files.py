@@ -9,7 +9,7 @@ import msgspec
 from heartbeat.config.authkeys import parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from manage.nodes.joining.initial_config import authkeys, ha_cf
-from manage.nodes.joining.interface_matching import offers, with_interface_names
+from manage.nodes.joining.interface_matching import native_link_offers, with_interface_names
 from manage.nodes.joining.messages import Interface, LinkOffer
 
 HERE = [Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 9000)]
@@ -36,9 +36,11 @@ def test_a_new_node_is_offered_each_link_once() -> None:
     text = ha_cf("n1", HERE).replace("node n1", "ucast eth0 10.0.0.2\nnode n1 n2\nstreamport 700\nbcast eth1")
     first = LinkOffer("ucast", "eth0", "10.0.0.1", 24, 1500, 694, 700)
     second = LinkOffer("ucast", "eth1", "10.1.0.1", 16, 9000, 694, 700)
-    assert offers(read(text), HERE) == [first, second, msgspec.structs.replace(second, kind="bcast")]
+    assert native_link_offers(read(text), HERE) == [first, second, msgspec.structs.replace(second, kind="bcast")]
     group = ha_cf("n1", []).replace("node n1", "mcast eth0 225.0.100.1 695 2 0\nnode n1")
-    assert offers(read(group), HERE) == [LinkOffer("mcast", "eth0", "10.0.0.1", 24, 1500, 695, 695, "225.0.100.1", 2)]
+    assert native_link_offers(read(group), HERE) == [
+        LinkOffer("mcast", "eth0", "10.0.0.1", 24, 1500, 695, 695, "225.0.100.1", 2)
+    ]
 
 
 def test_new_node_uses_its_own_interface_names() -> None:

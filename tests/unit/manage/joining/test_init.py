@@ -48,7 +48,7 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
     monkeypatch.setattr(creation, "other_software", lambda **_: ())
     monkeypatch.setattr(creation, "corosync_conflicts", lambda engine: ())
     monkeypatch.setattr(creation, "about_name", lambda name: ())
-    monkeypatch.setattr(creation, "finish", lambda *_: None)
+    monkeypatch.setattr(creation, "finish_node_setup", lambda *_: None)
     monkeypatch.setattr(cluster_init, "print_invitation", lambda *_: None)
 
     def entered(options: str = "", answers: Sequence[str] | None = None) -> tuple[list[object], str]:
@@ -83,7 +83,7 @@ def test_finished_setup_leaves_no_sbd_backup_or_old_invitation(tmp_path: Path, m
     monkeypatch.setattr(setup_steps.node_service_control, "enable", lambda: True)
     withdrawn: list[object] = []
     monkeypatch.setattr(setup_steps, "withdraw", withdrawn.append)
-    setup_steps.finish(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
+    setup_steps.finish_node_setup(ShellSession(Here("/nonexistent")), SimpleNamespace(commit=list))
     assert not (tmp_path / "backup").exists()
     assert withdrawn
 

@@ -5,7 +5,12 @@ import pytest
 from crmsh.levels.framework.command_framework import CommandError
 from crmsh.levels.setup.cluster_join import parse_endpoint
 from manage.nodes.joining.initial_config import ha_cf
-from manage.nodes.joining.interface_matching import interface_for, networks, offers, with_interface_names
+from manage.nodes.joining.interface_matching import (
+    default_link_interfaces,
+    interface_for,
+    native_link_offers,
+    with_interface_names,
+)
 from manage.nodes.joining.join_checks import about_resolving
 from manage.nodes.joining.messages import Interface, LinkOffer
 from tests.unit.manage.joining.test_first_files import read
@@ -20,16 +25,16 @@ def offer(address: str, device: str = "eth0") -> LinkOffer:
 
 
 def test_init_uses_ipv6_only_without_ipv4() -> None:
-    assert networks([IPV4, GLOBAL, LOCAL, OTHER_LOCAL]) == [IPV4]
-    assert networks([GLOBAL, SECOND, LOCAL, OTHER_LOCAL]) == [GLOBAL]
-    assert networks([LOCAL, OTHER_LOCAL]) == [LOCAL, OTHER_LOCAL]
+    assert default_link_interfaces([IPV4, GLOBAL, LOCAL, OTHER_LOCAL]) == [IPV4]
+    assert default_link_interfaces([GLOBAL, SECOND, LOCAL, OTHER_LOCAL]) == [GLOBAL]
+    assert default_link_interfaces([LOCAL, OTHER_LOCAL]) == [LOCAL, OTHER_LOCAL]
 
 
 def test_each_address_family_of_an_interface_is_offered() -> None:
     config = read(ha_cf("n1", [IPV4, GLOBAL]))
-    found = offers(config, [IPV4, SECOND, GLOBAL, LOCAL], {config.links[1]: "fd00::1"})
+    found = native_link_offers(config, [IPV4, SECOND, GLOBAL, LOCAL], {config.links[1]: "fd00::1"})
     assert [link.address for link in found] == ["10.0.0.1", "fd00::1"]
-    assert len(offers(config, [IPV4, LOCAL], {config.links[1]: ""})) == 1
+    assert len(native_link_offers(config, [IPV4, LOCAL], {config.links[1]: ""})) == 1
 
 
 def test_new_node_uses_a_permanent_address() -> None:

@@ -150,7 +150,7 @@ def test_out_of_order_requests_are_rejected() -> None:
 
 
 def test_concurrent_joins_are_serialised(monkeypatch) -> None:
-    monkeypatch.setattr("manage.nodes.joining.inviting_node_session.pause", lambda: None)
+    monkeypatch.setattr("manage.nodes.joining.inviting_node_session.sleep_before_retry", lambda: None)
     machine = Machine("n2", "1", 0, (), can_wait=True)
     messages = (Knock(1, b"", machine), LetIn(ADDRESSES), Running())
     _, stranger = visited(Cluster(), *messages, holders=["the join of n3"], machine=machine)

@@ -11,7 +11,7 @@ import pytest
 from cib.document import Document
 from crmd.remote_access.certificate_fetch import AuthorityFetch
 from manage.access.remote_node_certificates import provide_authority
-from manage.nodes.joining.ca_distribution import compare, share
+from manage.nodes.joining.ca_distribution import compare, distribute_ca
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -33,7 +33,7 @@ def files(config: Path, node: str = "") -> dict[str, tuple[bytes, int]]:
 
 
 def test_ca_is_created_on_demand_and_distributed(config: Path) -> None:
-    assert share(config, OTHERS, in_use=False) == []
+    assert distribute_ca(config, OTHERS, in_use=False) == []
     assert files(config).keys() == {"ca.key", "ca.pem", "member.pem"}
     assert files(config) == files(config, "beta") == files(config, "gamma")
 
@@ -41,12 +41,12 @@ def test_ca_is_created_on_demand_and_distributed(config: Path) -> None:
 def test_returning_member_creates_no_second_ca(config: Path) -> None:
     provide_authority(config.parent / "gamma/ha.d")
     theirs = files(config, "gamma")
-    assert share(config, OTHERS, in_use=True) == []
+    assert distribute_ca(config, OTHERS, in_use=True) == []
     assert files(config) == files(config, "beta") == files(config, "gamma") == theirs
 
 
 def test_no_ca_is_created_while_the_trusted_ca_is_unavailable(config: Path) -> None:
-    (found,) = share(config, OTHERS, in_use=True)
+    (found,) = distribute_ca(config, OTHERS, in_use=True)
     assert "start a node that has this directory" in found.remedy
     assert files(config) == {}
 
@@ -55,13 +55,13 @@ def test_ca_that_may_be_in_use_is_not_overwritten(config: Path) -> None:
     provide_authority(config)
     provide_authority(config.parent / "beta/ha.d")
     theirs = files(config, "beta")
-    (found,) = share(config, OTHERS, in_use=True)
+    (found,) = distribute_ca(config, OTHERS, in_use=True)
     assert "different certificates" in found.text
     assert files(config, "beta") == theirs
 
 
 def test_unreachable_members_and_members_without_the_ca_are_reported(config: Path) -> None:
-    share(config, OTHERS, in_use=False)
+    distribute_ca(config, OTHERS, in_use=False)
     shutil.rmtree(config.parent / "beta/ha.d/machines")
     lacking, unseen = compare(config, (*OTHERS, "delta"))
     assert lacking.text == "beta has no certificate for remote nodes"

@@ -156,7 +156,7 @@ def test_repeated_init_completes_a_cluster_that_may_be_in_use(session: ShellSess
     install(commit=False)
     steps = []
     monkeypatch.setattr(creation.node_service_control, "start", lambda: steps.append("start"))
-    monkeypatch.setattr(creation, "finish", lambda *_: steps.append("finish"))
+    monkeypatch.setattr(creation, "finish_node_setup", lambda *_: steps.append("finish"))
     monkeypatch.setattr(creation, "roll_back_interrupted_join", lambda *_: steps.append("roll back"))
     cluster_init.init(session, ["--if-needed"])
     assert steps == ["start", "finish"]

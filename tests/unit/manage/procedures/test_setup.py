@@ -106,8 +106,8 @@ def join(nodes, monkeypatch):
     """Replace the connection to the inviting node, and the steps that install files on this machine."""
     steps = Mock()
     welcome = Mock(remote=None, replaceable=False, engine="heartbeat", members=[Member("n2", ())], sbd=None)
-    steps.examine.return_value = Mock(welcome=welcome, findings=())
-    for name in ("examine", "join_as_member", "finish"):
+    steps.run_join_checks.return_value = Mock(welcome=welcome, findings=())
+    for name in ("run_join_checks", "join_as_member", "finish_node_setup"):
         monkeypatch.setattr(joining, name, getattr(steps, name))
     for name in ("about_name", "other_software", "corosync_conflicts"):
         monkeypatch.setattr(joining, name, lambda *_, **__: ())
@@ -126,10 +126,11 @@ def test_a_running_node_does_not_join_another_cluster(nodes, join):
 )
 def test_a_join_changes_nothing_until_its_obstacle_is_overridden(nodes, join, obstacle, refused, accepted):
     nodes.stop("n1")
-    join.examine.return_value.findings = [Finding("the clocks differ")] * (obstacle == "finding")
-    join.examine.return_value.welcome.replaceable = obstacle == "name"
+    join.run_join_checks.return_value.findings = [Finding("the clocks differ")] * (obstacle == "finding")
+    join.run_join_checks.return_value.welcome.replaceable = obstacle == "name"
     if obstacle == "files":
         (nodes.directories.config / "ha.cf").touch()
     assert nodes.crm(f"{JOIN} {refused}").failed
     assert not nodes.crm(f"{JOIN} {accepted}").failed
-    assert [call[0] for call in join.method_calls] == ["examine", "examine", "join_as_member", "finish"]
+    steps = [call[0] for call in join.method_calls]
+    assert steps == ["run_join_checks", "run_join_checks", "join_as_member", "finish_node_setup"]
