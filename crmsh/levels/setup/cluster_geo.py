@@ -9,7 +9,7 @@ from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.setup_options import COMMON, applied, converted, parse_setup_options
 from heartbeat.ip_addresses import canonical_address, is_ipv6, is_loopback, parsed
 from manage.common.option_parser import REQUIRED, Option, Parsed, named_values
-from manage.geo_tickets import site_setup as geo
+from manage.geo_tickets import site_setup
 from manage.nodes.joining.host_facts import addresses_of
 from manage.nodes.remote_execution.ssh_logins import parse_login
 
@@ -30,7 +30,7 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     if len({*sites.values(), *arbitrators}) < len(sites) + len(arbitrators):
         raise CommandError("geo_init: each site and each arbitrator needs its own address")
     with applied(session, options):
-        geo.create(session, sites, arbitrators, tickets)
+        site_setup.create(session, sites, arbitrators, tickets)
 
 
 def join(session: ShellSession, arguments: list[str]) -> None:
@@ -38,14 +38,14 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     options = _parse("geo_join", arguments, (_SOURCE, _CLUSTERS))
     sites = _sites(options)
     with applied(session, options) as logins:
-        geo.join(session, sites, logins, converted("-c", options.get("source"), parse_login))
+        site_setup.join(session, sites, logins, converted("-c", options.get("source"), parse_login))
 
 
 def init_arbitrator(session: ShellSession, arguments: list[str]) -> None:
     """Make this machine the arbitrator of an existing geo cluster."""
     options = _parse("geo_init_arbitrator", arguments, (_SOURCE,))
     with applied(session, options) as logins:
-        geo.set_up_arbitrator(session, logins, converted("-c", options.get("source"), parse_login))
+        site_setup.set_up_arbitrator(session, logins, converted("-c", options.get("source"), parse_login))
 
 
 def _parse(command: str, arguments: list[str], required: Sequence[Option], optional: Sequence[Option] = ()) -> Parsed:

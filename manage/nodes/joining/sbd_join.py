@@ -20,8 +20,7 @@ from ipc.system.programs import systemctl
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
 from manage.configuration.checks.fencing_check import devices_for
-from manage.fencing.sbd.inspection import disks_and_daemons as sbd
-from manage.fencing.sbd.inspection import watchdog_devices
+from manage.fencing.sbd.inspection import disks_and_daemons, watchdog_devices
 from manage.installation.system import sbd_unit
 from manage.installation.system.system_setup import claim_unit
 from manage.nodes.joining import node_service_control
@@ -48,12 +47,12 @@ def offer(document: Document, new: str) -> SbdOffer | None:
     devices = {each.id for each in fencing.devices if each.agent == AGENT}
     if devices and devices.isdisjoint(each.id for each in devices_for(fencing, new)):
         return None
-    (daemon,) = sbd.query_sbd_daemons([_HERE])
+    (daemon,) = disks_and_daemons.query_sbd_daemons([_HERE])
     if not (daemon.disks and (daemon.watched or devices)):
         return None
-    uuids = {disk: sbd.read_uuids([_HERE], disk)[_HERE] for disk in daemon.disks}
+    uuids = {disk: disks_and_daemons.read_uuids([_HERE], disk)[_HERE] for disk in daemon.disks}
     settings = {name: daemon.settings[name] for name in SHARED if name in daemon.settings}
-    has_slot = any(is_same_node(slot.node, new) for disk in uuids for slot in sbd.read_slots(_HERE, disk))
+    has_slot = any(is_same_node(slot.node, new) for disk in uuids for slot in disks_and_daemons.read_slots(_HERE, disk))
     return SbdOffer(uuids, settings, daemon.watchdog, crashdump_timeout(daemon.settings), has_slot)
 
 
@@ -78,11 +77,11 @@ def findings(welcome: Welcome) -> Iterator[Finding]:
 
 
 def _check(offered: SbdOffer, driver: str) -> None:
-    (daemon,) = sbd.query_sbd_daemons([_HERE])
+    (daemon,) = disks_and_daemons.query_sbd_daemons([_HERE])
     if daemon.problem:
-        raise Failure(exit_codes.NOT_INSTALLED, f"run '{this_family().install(*sbd.PACKAGES)}'")
+        raise Failure(exit_codes.NOT_INSTALLED, f"run '{this_family().install(*disks_and_daemons.PACKAGES)}'")
     for disk, uuid in offered.uuids.items():
-        if not uuid or sbd.read_uuids([_HERE], disk)[_HERE] != uuid:
+        if not uuid or disks_and_daemons.read_uuids([_HERE], disk)[_HERE] != uuid:
             text = f"{disk} is unreadable, or is not the same disk as on the inviting node. Attach the shared disk"
             raise Failure(exit_codes.CONFIG, text)
     if set(daemon.watched) != set(offered.uuids) and not node_service_control.has_unit():
@@ -91,7 +90,7 @@ def _check(offered: SbdOffer, driver: str) -> None:
         raise Failure(exit_codes.CONFIG, f"there is no watchdog {path}. Load its driver with 'modprobe DRIVER'")
 
 
-def _watchdog(daemon: sbd.SbdDaemon, offered: SbdOffer) -> str:
+def _watchdog(daemon: disks_and_daemons.SbdDaemon, offered: SbdOffer) -> str:
     """Return the watchdog for sbd on this machine. A choice that the administrator has made here takes precedence."""
     return daemon.watchdog if daemon.disks or daemon.watchdog != watchdog_devices.DEFAULT else offered.watchdog
 
@@ -106,7 +105,7 @@ def set_up(welcome: Welcome) -> None:
         watchdog_devices.load_driver([_HERE], driver)
     if offered is None:
         return
-    (daemon,) = sbd.query_sbd_daemons([_HERE])
+    (daemon,) = disks_and_daemons.query_sbd_daemons([_HERE])
     if any(findings(welcome)):
         if offered.has_slot:
             _require_slot_reader(daemon, offered, welcome.engine)
@@ -120,15 +119,15 @@ def set_up(welcome: Welcome) -> None:
     write_atomically(Path(SETTINGS), text.encode(errors="surrogateescape"), 0o644)
     claim_unit()
     sbd_unit.bind_to_node(welcome.engine)
-    sbd.stop_daemons([_HERE])
-    sbd.start_daemons([_HERE], list(offered.uuids))
+    disks_and_daemons.stop_daemons([_HERE])
+    disks_and_daemons.start_daemons([_HERE], list(offered.uuids))
 
 
-def _require_slot_reader(daemon: sbd.SbdDaemon, offered: SbdOffer, engine: Engine) -> None:
+def _require_slot_reader(daemon: disks_and_daemons.SbdDaemon, offered: SbdOffer, engine: Engine) -> None:
     """Ensure that the node starts only if sbd reads its slot. sbd tolerates a minority of unreadable disks."""
     has_unit = node_service_control.has_unit()
     has_same_disks = set(daemon.disks) == set(offered.uuids) and all(
-        sbd.read_uuids([_HERE], disk)[_HERE] in ("", uuid) for disk, uuid in offered.uuids.items()
+        disks_and_daemons.read_uuids([_HERE], disk)[_HERE] in ("", uuid) for disk, uuid in offered.uuids.items()
     )
     if not (has_same_disks and (has_unit or daemon.watched) and set(daemon.watched) <= set(offered.uuids)):
         text = "SBD would report this machine as fenced while it keeps running, so the join cannot be forced"
@@ -146,7 +145,7 @@ def commit() -> None:
 def roll_back() -> None:
     """Undo an uncommitted `set_up`. The node must be stopped. Raises Failure or OSError."""
     if _BACKUP.exists():
-        sbd.stop_daemons([_HERE])
+        disks_and_daemons.stop_daemons([_HERE])
         if not disks_of(read_settings(_BACKUP.read_text("utf-8", "replace"))):
             systemctl("disable", "sbd.service", timeout_s=node_service_control.TIMEOUT_S)
         _BACKUP.replace(SETTINGS)

@@ -16,8 +16,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.system.node_name import local_node_name
 from ipc.tool_error import Failure
 from manage.configuration.change.edit_configuration import edit, read_copy
-from manage.fencing.sbd.inspection import disks_and_daemons as sbd
-from manage.fencing.sbd.inspection import sbd_delays
+from manage.fencing.sbd.inspection import disks_and_daemons, sbd_delays
 from manage.fencing.sbd.inspection.sbd_fence_devices import sbd_devices
 from manage.installation.system import sbd_unit
 from manage.nodes.file_transfer.editing_node_files import change_everywhere
@@ -69,7 +68,7 @@ def _layout(context: ProcedureContext) -> Layout:
     return read_layout(context.backend.parsed())
 
 
-def _is_automatic(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> bool:
+def _is_automatic(context: ProcedureContext, daemons: list[disks_and_daemons.SbdDaemon]) -> bool:
     return any(has_automatic_timing(each.settings) for each in daemons) and bool(
         sbd_devices(read_copy(context.backend))
     )
@@ -79,7 +78,7 @@ def _described(value: str) -> str:
     return f"set to {value}" if value else "removed"
 
 
-def shorten_delays(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> None:
+def shorten_delays(context: ProcedureContext, daemons: list[disks_and_daemons.SbdDaemon]) -> None:
     """Replace the fencing delays of version 1.0.0 if the timing is automatic. Call `update` afterwards."""
     if _is_automatic(context, daemons):
         shorten = partial(sbd_delays.shorten_race_delays, layout=_layout(context))
@@ -87,7 +86,7 @@ def shorten_delays(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> N
             context.info(f"{name} was {_described(value)}")
 
 
-def shorten_timeout(context: ProcedureContext, daemons: list[sbd.SbdDaemon], msgwait_s: int) -> None:
+def shorten_timeout(context: ProcedureContext, daemons: list[disks_and_daemons.SbdDaemon], msgwait_s: int) -> None:
     """Reduce a fencing timeout that is longer than necessary, if the timing is automatic."""
     if msgwait_s and _is_automatic(context, daemons):
         shorten = partial(sbd_delays.shorten_timeout, layout=_layout(context), msgwait_s=msgwait_s)
@@ -95,7 +94,9 @@ def shorten_timeout(context: ProcedureContext, daemons: list[sbd.SbdDaemon], msg
             context.info(f"{name} was {_described(value)}")
 
 
-def excessive_settings(context: ProcedureContext, daemons: list[sbd.SbdDaemon], msgwait_s: int) -> Iterator[str]:
+def excessive_settings(
+    context: ProcedureContext, daemons: list[disks_and_daemons.SbdDaemon], msgwait_s: int
+) -> Iterator[str]:
     """Describe the automatic settings that are longer than necessary. The administrator may have chosen them."""
     if not (msgwait_s and _is_automatic(context, daemons)):
         return
@@ -108,18 +109,20 @@ def excessive_settings(context: ProcedureContext, daemons: list[sbd.SbdDaemon], 
         yield f"{name} is longer than the recommended {value}, which delays a retry: {FIX}"
 
 
-def _start_delay_change(daemons: list[sbd.SbdDaemon], delay_s: int) -> dict[str, str]:
+def _start_delay_change(daemons: list[disks_and_daemons.SbdDaemon], delay_s: int) -> dict[str, str]:
     nodes = [each.node for each in daemons if not each.problem and each.settings.get(START_DELAY) != str(delay_s)]
     return {f"{START_DELAY} on {', '.join(nodes)}": str(delay_s)} if nodes else {}
 
 
 def update(context: ProcedureContext, previous_msgwait_s: int = 0) -> None:
     """Recalculate the delays if the timing is automatic. The caller must hold the cluster lock. Raises Failure."""
-    daemons = sbd.query_sbd_daemons(known_nodes(context.backend))
+    daemons = disks_and_daemons.query_sbd_daemons(known_nodes(context.backend))
     if not _is_automatic(context, daemons):
         return
     nodes, layout = [each.node for each in daemons if not each.problem], _layout(context)
-    msgwait_s = sbd.longest_wait(sbd.read_timeouts(sbd.reader_of(nodes), sbd.configured_disks(daemons)))
+    disks = disks_and_daemons.configured_disks(daemons)
+    headers = disks_and_daemons.read_timeouts(disks_and_daemons.reader_of(nodes), disks)
+    msgwait_s = disks_and_daemons.longest_wait(headers)
     if not msgwait_s:
         raise ProcedureError("cannot read msgwait from any SBD disk: run 'crm sbd status'")
     changes = edit(context.backend, lambda copy: sbd_delays.adjust(copy, layout, msgwait_s, previous_msgwait_s))
@@ -143,7 +146,7 @@ def _write_settings(nodes: list[str], values: dict[str, str]) -> None:
     change_everywhere(nodes, SETTINGS, partial(with_settings, values=values))
 
 
-def enable_automatic_delays(context: ProcedureContext, daemons: list[sbd.SbdDaemon]) -> None:
+def enable_automatic_delays(context: ProcedureContext, daemons: list[disks_and_daemons.SbdDaemon]) -> None:
     """Make the timing automatic, unless the administrator has turned that off. Raises Failure."""
     if all(has_automatic_timing(each.settings) for each in daemons if each.settings.get(TIMING)):
         _write_settings([each.node for each in daemons], {TIMING: "auto"})
@@ -154,7 +157,7 @@ def enable_for_new_device(context: ProcedureContext) -> None:
     """Make the timing automatic after a wizard has created the fence device, unless a node has its own start delay."""
     try:
         with exclusive(context, "the update of the SBD delays"):
-            daemons = sbd.query_sbd_daemons(known_nodes(context.backend))
+            daemons = disks_and_daemons.query_sbd_daemons(known_nodes(context.backend))
             if all(each.disks and not start_delay_of(each.settings, msgwait_s=1) for each in daemons):
                 enable_automatic_delays(context, daemons)
     except Failure as error:  # The wizard itself has succeeded.
@@ -163,7 +166,8 @@ def enable_for_new_device(context: ProcedureContext) -> None:
 
 def remove_automatic_delays(context: ProcedureContext, nodes: list[str]) -> None:
     """Remove the automatic delays before SBD is purged. Raises Failure."""
-    if automatic := [each.node for each in sbd.query_sbd_daemons(nodes) if has_automatic_timing(each.settings)]:
+    daemons = disks_and_daemons.query_sbd_daemons(nodes)
+    if automatic := [each.node for each in daemons if has_automatic_timing(each.settings)]:
         edit(context.backend, sbd_delays.remove_race_delays, context.force)
         for name in edit(context.backend, sbd_delays.remove_timeout, context.force):
             context.info(f"{name} was removed")

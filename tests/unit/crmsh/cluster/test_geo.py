@@ -9,7 +9,7 @@ from crmsh.levels.setup import cluster_geo
 from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
 from manage.configuration.change.edit_configuration import read_copy
-from manage.geo_tickets import site_setup as geo
+from manage.geo_tickets import site_setup
 from manage.geo_tickets.booth_files import BoothFiles
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -47,11 +47,11 @@ def test_site_address_has_exactly_one_resource(backend, exists):
     if exists:
         copy.enter("primitive site-ip ocf:heartbeat:IPaddr2 params ip=192.0.2.77")
     for _ in range(2):
-        geo.add_resources(copy, "192.0.2.77")
+        site_setup.add_resources(copy, "192.0.2.77")
     assert [each.get("value") for each in copy.document.root.iter("nvpair")].count("192.0.2.77") == 1
     assert (copy.find("booth-with-ip") is not None) == exists
     with pytest.raises(Failure, match="delete or rename g-booth"):
-        geo.add_resources(copy, "192.0.2.78")
+        site_setup.add_resources(copy, "192.0.2.78")
 
 
 def test_settings_are_read_despite_quotes_comments_and_crlf():

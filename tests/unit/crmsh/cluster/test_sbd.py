@@ -12,7 +12,7 @@ from crmsh.levels.fencing import sbd as level
 from crmsh.levels.framework.command_framework import ShellSession
 from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
-from manage.fencing.sbd.inspection import disks_and_daemons as sbd
+from manage.fencing.sbd.inspection import disks_and_daemons
 from manage.fencing.sbd.inspection.sbd_profile import initial_timeouts
 from manage.fencing.sbd.setup import changes, timing
 from stonith.sbd import read_settings
@@ -52,7 +52,7 @@ FENCING = """\
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Two nodes that share the disks one and two, with sbd installed as Debian has it."""
     monkeypatch.setenv("MACHINES", str(tmp_path))
-    for module in (sbd, level, changes, timing):
+    for module in (disks_and_daemons, level, changes, timing):
         monkeypatch.setattr(module, "SETTINGS", str(tmp_path / "default/sbd"))
     monkeypatch.setattr(changes.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
     monkeypatch.setattr(changes.sbd_unit, "START_DELAY_DROP_IN", tmp_path / "default/delay.conf")
@@ -367,7 +367,9 @@ def test_shortened_delays_still_favour_priorities(root: Path, automatic: Path, h
     set_delays_of_version_1(root)
     if has_priority:
         run(automatic, "resource meta kill set priority 5")
-    timing.shorten_delays(ShellSession(FileBackend(str(automatic))), sbd.query_sbd_daemons(["alpha", "beta"]))
+    timing.shorten_delays(
+        ShellSession(FileBackend(str(automatic))), disks_and_daemons.query_sbd_daemons(["alpha", "beta"])
+    )
     words = configured_after(automatic, "configure show")
     assert f"priority-fencing-delay={delay}" in words
     assert words & RACE_DELAYS == ({"priority=1"} if has_priority else set())

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from ipc.tool_error import Failure
-from manage.fencing.sbd.inspection import disks_and_daemons as sbd
+from manage.fencing.sbd.inspection import disks_and_daemons
 from manage.nodes.joining import sbd_join
 from manage.nodes.joining.messages import SbdOffer
 
@@ -13,8 +13,12 @@ from manage.nodes.joining.messages import SbdOffer
 def force_join(monkeypatch, uuid, *, has_unit):
     """Join with matching settings, a stopped sbd and no watchdog. Return the stacks that were made to require sbd."""
     bound = []
-    monkeypatch.setattr(sbd, "query_sbd_daemons", lambda _: [sbd.SbdDaemon("n2", (), {"SBD_DEVICE": "/dev/one"})])
-    monkeypatch.setattr(sbd, "read_uuids", lambda nodes, _: dict.fromkeys(nodes, uuid))
+    monkeypatch.setattr(
+        disks_and_daemons,
+        "query_sbd_daemons",
+        lambda _: [disks_and_daemons.SbdDaemon("n2", (), {"SBD_DEVICE": "/dev/one"})],
+    )
+    monkeypatch.setattr(disks_and_daemons, "read_uuids", lambda nodes, _: dict.fromkeys(nodes, uuid))
     monkeypatch.setattr(sbd_join, "can_provide_watchdog", lambda *_: False)
     monkeypatch.setattr(sbd_join, "claim_unit", lambda: None)
     monkeypatch.setattr(sbd_join.node_service_control, "has_unit", lambda: has_unit)
