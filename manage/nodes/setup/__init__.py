@@ -3,7 +3,7 @@
 | Module | Purpose |
 |---|---|
 | `machine_state` | reports how far a machine is set up |
-| `creation`, `ssh_join` | create a cluster, and make other machines join it over ssh |
+| `creation` | creates a cluster, and makes other machines join it over ssh |
 | `invitations`, `join` | invite a machine on a member, and use the invitation on that machine |
 | `leave`, `removal`, `remote_nodes` | remove the local node, other members and remote nodes |
 | `rename` | renames the cluster |

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
 from msgspec import Struct
@@ -25,7 +25,8 @@ from manage.nodes.joining.bootstrap import (
     write_corosync_files,
 )
 from manage.nodes.joining.config_file_transfer import JoinFiles
-from manage.nodes.joining.host_facts import other_software
+from manage.nodes.joining.host_facts import is_this_machine, other_software
+from manage.nodes.joining.invitation_control import VALID_MIN_OVER_SSH, invite
 from manage.nodes.joining.join_checks import about_name
 from manage.nodes.joining.machine_setup import has_cluster
 from manage.nodes.joining.member_admission import MemberAdmission
@@ -40,12 +41,14 @@ from manage.nodes.joining.setup_steps import (
 )
 from manage.nodes.joining.static_cluster import Nodes, static_files
 from manage.nodes.remote_execution.ssh_logins import Login, SshLogins
-from manage.nodes.setup import firewall, ssh_join
-from manage.nodes.setup.machine_state import MachineSetup, SetupResult, machine_setup, report_unchanged
+from manage.nodes.setup import firewall
+from manage.nodes.setup.machine_state import MachineSetup, SetupResult, machine_setup, remote_setup, report_unchanged
 from manage.procedures.procedure import ProcedureContext, ProcedureError, clean_exit_on_signal
 from manage.stack.corosync import local_corosync, node_list
 from manage.stack.corosync.config_change_risks import file_risks
 from manage.stack.corosync.config_rollout import refuse
+
+_JOIN_S = 3600.0
 
 
 class NewCluster(Struct, frozen=True, kw_only=True):
@@ -161,7 +164,7 @@ def create(
     name, engine, nodes, here = cluster.name, cluster.engine, cluster.nodes, local_node_name()
     if engine == "corosync":
         _check_corosync_links(context, cluster.links, cluster.transport)
-    others = ssh_join.check(context, logins, hosts)
+    others = _check_hosts(context, logins, hosts)
     for stage in stages:
         stage.check()
     if nodes:
@@ -189,12 +192,48 @@ def create(
         context.info(f"{here} has started: the cluster '{name}' forms when {', '.join(nodes)} are all running")
         return result
     with _naming_unfinished(stages):
-        ssh_join.join_all(context, logins, others, cluster.address, firewalld=firewalld)
+        _join_hosts(context, logins, others, cluster.address, firewalld=firewalld)
     for position, stage in enumerate(stages):
         with _naming_unfinished(stages[position:]):
             stage.set_up()
     context.info(f"the cluster '{name}' runs on {', '.join([here, *others])}")
     return result
+
+
+def _check_hosts(context: ProcedureContext, logins: SshLogins, wanted: Sequence[Login]) -> dict[str, Login]:
+    """Check that the machines are reachable and free to join. Return their logins by node name."""
+    found: dict[str, Login] = {}
+    for login in wanted:
+        if is_this_machine(login.host):
+            continue
+        setup = remote_setup(logins, login)
+        if setup.node in (*found, local_node_name()):
+            raise ProcedureError(f"-N '{login.host}': the host name {setup.node} occurs twice: expected unique names")
+        if setup.state in ("running", "remote"):
+            raise ProcedureError(f"{login.host} belongs to another cluster: run 'crm cluster leave' there first")
+        if setup.state == "stopped" and not context.force:
+            raise ProcedureError(f"{login.host} belongs to a stopped cluster: use -F to move its files aside")
+        found[setup.node] = login
+    if found and not (context.dry_run or context.approves(f"Also set up the cluster on {', '.join(found)}?")):
+        raise ProcedureError("the cluster was not created: confirm the other nodes at the prompt, or use -y")
+    return found
+
+
+def _join_hosts(
+    context: ProcedureContext, logins: SshLogins, nodes: Mapping[str, Login], address: str, *, firewalld: bool
+) -> None:
+    """Join the machines one at a time, over ssh. `address` is this node's address on the first link."""
+    script = f"pacekeeper crm cluster join -y -q --token-file -{' -F' * context.force}{' --firewalld' * firewalld}"
+    for position, (name, login) in enumerate(nodes.items()):
+        context.info(f"adding {name}")
+        # On standard input, the token is hidden from the process list.
+        ran = logins.run(login, script, given=invite(address, VALID_MIN_OVER_SSH, name).encode(), timeout_s=_JOIN_S)
+        if ran.code:
+            remedy = f"run 'crm cluster join -c {local_node_name()}' on {', '.join(list(nodes)[position:])}"
+            details = tuple(f"  {name}: {line}" for line in ran.err.splitlines())
+            raise ProcedureError(f"the join of {name} failed: fix the cause, then {remedy}", details)
+        for line in ran.err.splitlines():
+            context.warning(f"{name}: {line.removeprefix('WARNING: ')}")
 
 
 def configure_corosync(context: ProcedureContext, cluster: NewCluster) -> list[File]:
