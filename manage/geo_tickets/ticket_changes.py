@@ -41,6 +41,7 @@ def change_ticket(
     if is_lease(name, wanted, time.time()):
         wanted = {**wanted, LEASE: wanted[EXPIRES]}
     elif "granted" in wanted:
+        # The expiry time of an earlier lease would otherwise end a manual grant, which booth never renews.
         removed = [*removed, LEASE]
     _apply(backend, [ticket_change_request(root, name, wanted, removed)])
 

@@ -173,6 +173,7 @@ class ClusterLock:
 
     def try_acquire(self) -> str:
         """Try to take the lock. Return an empty string on success, or else the `holder`."""
+        # Read the record only while holding the claim. Until then, a run could still write one and take the lock.
         if not (holder := self.try_claim()):
             self.reject_recorded_holder()
         return holder
@@ -181,8 +182,10 @@ class ClusterLock:
         """Like `try_acquire`, but ignore a running drill or rolling restart. No new one can begin during the claim."""
         if holder := self.holder():
             return holder
+        # Set before the write, so that `release` also deletes a claim whose confirmation was lost.
         self._is_claimed = True
         self._write(f"0 {self._purpose}")
+        # Two processes can both have found the lock free. Both may withdraw here, and then retry at random times.
         if competitor := self._other_claim():
             self._write(None)
             return competitor
@@ -223,6 +226,7 @@ class ClusterLock:
 
         Raise ClientError if this process no longer holds the lock.
         """
+        # Without this check, the write would restore a claim that another process has broken and taken over.
         self.verify()
         self._write(f"{self._clock():.0f} {self._purpose}")
 
@@ -241,6 +245,7 @@ class ClusterLock:
     def release(self) -> None:
         """Release the lock. Errors are ignored, because a lock that is not released expires."""
         self._released.set()
+        # A renewal in progress could otherwise write the claim again after its deletion.
         if self._renewer.is_alive():
             self._renewer.join()
         if self._is_claimed:

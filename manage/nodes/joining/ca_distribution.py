@@ -40,6 +40,7 @@ def distribute_ca(config: Path, members: Sequence[str], *, in_use: bool) -> list
         others = [ran.node for ran in run_on(others, _show(directory, CA), _TIMEOUT_S) if ran.code == _ABSENT]
     for name, mode in _FILES.items():
         given = put_file(others, str(directory / name), read_file(directory / name), mode, _TIMEOUT_S)
+        # Skip a member after a failed write, because the last file would mark its incomplete set as complete.
         others = [ran.node for ran in given if not ran.code]
     return list(compare(config, members))
 

@@ -58,6 +58,7 @@ def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None]
             "cannot rotate the CA without quorum: the unreachable members would lose access to their remote nodes",
         )
     off = sorted(set(voters(document)) - set(state.members))
+    # Contact every remote node before the first change. A node that misses the new CA would reject all members.
     silent = _send_to_all(config, machines, Knock())
     if (off or silent) and not force:
         text = (

@@ -105,15 +105,20 @@ class JoinSession:
 
     def _let_in(self, links: list[tuple[LinkOffer, str]], *, is_new: bool, force: bool) -> None:
         name = self._machine.name
+        # The user may have waited at a prompt. If the lock was broken meanwhile, the `Welcome` may be outdated.
         self._lock.verify()
+        # Run the trial first, so that a rejected join does not confirm the fencing of the node that it would replace.
         self._cluster.enlist(name, links, force=force, trial=True)
         if not is_new:
             self._cluster.bury(name)
             if self._standby:
                 self._cluster.put_in_standby(name)
         self._admit()
+        # Set before the change, so that `end` also undoes a change that reached only some members. A replaced node was
+        # listed before the join, and stays listed.
         self._admitted, self._enlisted = True, is_new
         self._cluster.enlist(name, links, force=force)
+        # Read the files only now, so that the new node's copy lists the node itself.
         self._visitor.answer(Admitted(self._cluster.files()))
 
     def _wait_for_member(self) -> None:
@@ -129,6 +134,7 @@ class JoinSession:
                 raise Failure(exit_codes.TIMEOUT, f"{name} has not become a member within {MEMBER_S:.0f} s")
             if self._visitor.has_left(_POLL_S):
                 raise ConnectionError("the joining node closed the connection")
+        # The vote comes last. A voter that never starts would raise the quorum threshold, and could cost the quorum.
         self._cluster.give_vote(name, self._standby)
         self.is_member = True
         self._visitor.answer(Joined())
@@ -137,6 +143,7 @@ class JoinSession:
         """Undo the join if it did not complete, then release the membership lock. Raises Failure and ClientError."""
         try:
             if self.is_member:
+                # The next holder of the lock could not change any file until the new member has joined the DC.
                 self._cluster.settled_members()
             elif self._enlisted:
                 self._cluster.strike(self._machine.name)

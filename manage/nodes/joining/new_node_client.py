@@ -191,6 +191,7 @@ def join_as_member(
         if on_corosync:
             service_control.make_log_directory()
         tell("starting this node")
+        # sbd must run before the node is a member. Otherwise fence_sbd could report success without resetting it.
         sbd_join.set_up(examined.welcome)
         node_service_control.start()
         if on_corosync:

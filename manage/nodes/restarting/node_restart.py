@@ -63,6 +63,7 @@ def _wait_until_rejoined(nodes: Sequence[str], before: dict[str, int], is_ready:
         with suppress(ClientError), Client.connect() as client:
             now, state, answered = _incarnations(client), client.state(), time.monotonic()
             missing = [node for node in nodes if node not in state.members or now.get(node) in (None, before.get(node))]
+            # A restarted node can form a view alone and elect itself DC before it has found its former peers.
             is_isolated = len(now) == 1 < len(before)
             has_rejoined = not missing and not is_isolated and bool(state.dc) and is_ready(client)
         return has_rejoined or time.monotonic() >= answered + _CONTROLLER_S_MAX

@@ -147,6 +147,8 @@ def resume(backend: Backend, run: Run, tell: Callable[[str], None], *, force: bo
             results = checks.check_nodes(backend, run, run.pending, lambda _: None)
             run.unverified |= set(_unknown_replication(check_replication(backend.parsed(), is_live=True), results))
         nodes = read_status_with_services(backend.parsed()).nodes
+        # If the standby or maintenance mode has ended meanwhile, a restart would interrupt the node's resources. The
+        # node therefore begins again with its checks.
         if run.needs_standby and any(each.name == run.node and patching_step(each) == BEGIN for each in nodes):
             run.phase = "check"
         if run.needs_maintenance and not maintenance.is_held(backend.parsed()):
@@ -158,6 +160,7 @@ def resume(backend: Backend, run: Run, tell: Callable[[str], None], *, force: bo
 
 
 def _save_as_running(backend: Backend, run: Run, text: str) -> None:
+    # Only later failures and fencings stop the run. Otherwise the cause of a stop would also stop the resumed run.
     run.known_failures = failure_keys(read_status_with_services(backend.parsed()))
     run.known_fencings = frozenset(each for each in backend.client().fence_history() if each.state.is_over)
     run.state, run.problem, run.since, run.boot_id = "running", "", int(time.time()), run_state.boot_id()

@@ -66,6 +66,7 @@ class Coordinator:
         run = self._run
         step = f"the step '{run.phase}' of {run.node}"
         reason = f"{step} timed out after {human_duration(run.timeout_s)}: {self._waiting_for}"
+        # Only a drain is undone. In later phases, the node may be partly updated.
         if run.phase == "drain":
             with suppress(Failure):
                 self._roll_back(reason)
@@ -205,11 +206,15 @@ class Coordinator:
             return
         document = self._backend.parsed()
         run.standby_before = checks.standby_to_restore(document, run.node)
+        # A stopped replica is not reported as out of sync, so the run also waits for these counts to be restored.
         run.instances = dict(Counter(each.instance.resource for each in ready.replicas))
         requests = []
         if run.standby_before is not None:
             requests = begin_standby(document, run.node, record.standby_set(run.key, len(run.done)))
+            # When the node returns, a location preference could promote its instance before that has the current data.
             requests += (record.ban_promotion(run.key, name, run.node) for name in checks.promotables(document))
+        # Save `standby_before` and the phase first. After a crash, the run could otherwise mistake its own standby for
+        # the user's, and never end it.
         self._enter_next_phase(f"{run.node}: {'entering standby' if requests else 'already in standby'}")
         self._write(requests)
 

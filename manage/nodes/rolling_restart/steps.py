@@ -93,10 +93,12 @@ def decide(run: Run, seen: Observation | None, job: Job | None) -> Decision:
     """Return the next action. `seen` or `job` is None if the cluster or the node cannot be queried."""
     if seen is not None and (decision := _interruption(run, seen)):
         return decision
+    # Follow the job even without an observation, because the job may have stopped the local cluster software.
     if run.phase in ("update", "restart") and (decision := _follow_job(run, seen, job)):
         return decision
     if seen is None:
         return Act.WAIT, f"{run.coordinator} has no contact with a DC that has quorum"
+    # This precedes the wait for the replicas, because the node's instances cannot start or catch up in standby.
     if run.phase == "sync" and seen.is_held:
         return Act.RELEASE, ""
     if reason := _unsettled(run, seen):
@@ -111,16 +113,19 @@ def _when_settled(run: Run, seen: Observation, job: Job | None) -> Decision:
         if seen.end_risks:  # The attributes that the probes have set may still be dampened.
             return Act.WAIT if seen.idle_ms < PATIENCE_MS else Act.STOP, "; ".join(seen.end_risks)
         return Act.END_MAINTENANCE, ""
+    # The bans are lifted only in a settled cluster, so that no instance is promoted before it is in sync.
     if run.phase == "sync" and seen.has_bans:
         return Act.UNBAN, ""
     return Act.LAUNCH if job is not None and not job.exists else Act.ADVANCE, ""
 
 
 def _interruption(run: Run, seen: Observation) -> Decision | None:
+    # The record is gone after an abort, and after the run's own ERASE.
     if not seen.has_record:
         return Act.END, ""
     if not run.pending:
         return Act.ERASE, ""
+    # Outside maintenance mode, the restart would stop the node's resources.
     if run.needs_maintenance and not seen.has_maintenance:
         return Act.STOP, "the run's maintenance mode was changed or is not in effect"
     if run.needs_standby and seen.step == BEGIN:
@@ -141,6 +146,8 @@ def _follow_job(run: Run, seen: Observation | None, job: Job | None) -> Decision
     if not job.exists:
         return None
     if run.phase == "restart" and run.reboot:
+        # Only a new boot ID proves a reboot. The command can succeed, or be killed, while the node is still shutting
+        # down.
         if job.has_rebooted:
             return (Act.START, f"{run.node} is not online") if seen is None or seen.step == AWAY else None
         if not job.exit_code:

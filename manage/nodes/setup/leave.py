@@ -37,6 +37,7 @@ def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
     require_approval(context, f"Move all resources off {name} and remove it from the cluster permanently?")
     on_corosync = local_corosync.is_engine()
     if on_corosync:
+        # Find out before any resource moves whether the others can drop this node from corosync.conf and keep quorum.
         Rollout(context.backend.client()).remove(name, trial=True)
     if name in known:
         evacuate_node(context, name, force)
@@ -48,6 +49,7 @@ def leave_as_member(context: ProcedureContext, *, force: bool) -> None:
         warn_offline_nodes(context, rollout.off)
     else:
         change_files(context, RemoveNode(name))
+    # Stop last, because the steps above need this node's controller and its membership.
     leave_cluster(NodeDirectories.from_environment())
     context.info(f"{name} has left the cluster")
 
@@ -77,6 +79,7 @@ def evacuate_node(context: ProcedureContext, name: str, force: bool) -> None:
     """
     try:
         if not is_true(_transient(context, name).get("standby")):
+            # Write the mark first. A killed command would otherwise leave a standby that no later run recognizes.
             change_attribute(context.backend, name, REMOVAL, "true", "reboot")
             change_attribute(context.backend, name, "standby", DRILL_STANDBY, "reboot")
         settle(context)

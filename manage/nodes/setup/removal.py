@@ -114,6 +114,7 @@ def remove_nodes(
             _check_evacuation(context, [name])
         if not _remove(context, name, is_off=is_off):
             unreachable.append(name)
+    # With the cluster key, a removed node could rejoin, receive the secrets and run commands as root on the members.
     lock_out(context, unreachable)
     return SetupResult("changed")
 
@@ -249,11 +250,13 @@ def _remove(context: ProcedureContext, name: str, *, is_off: bool) -> bool:
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
     on_corosync = context.backend.live and local_corosync.is_engine()
     if on_corosync:
+        # Find out before the node is stopped whether the others can drop it from corosync.conf and keep quorum.
         Rollout(context.backend.client()).remove(name, trial=True)
     is_member, is_erased = _is_removable_via_cluster(context, name), True
     if is_member and not context.dry_run:
         _dismiss(context, name)
     else:
+        # Stop the node before deleting it from the CIB, because the cluster cannot fence a deleted node.
         if not context.dry_run:
             is_erased = _stop(context, name, ha_cf, is_off=is_off or context.force)
         elif context.backend.live and not is_member:
@@ -325,6 +328,8 @@ def _dismiss(context: ProcedureContext, name: str) -> None:
     Raise ProcedureError if it does not leave.
     """
     evacuate_node(context, name, context.force)
+    # The node loses its vote while it still runs. If it stopped first, the others could lose quorum, and could then not
+    # store the removal.
     edit(context.backend, partial(remove_node, name=name), context.force)
     _make_leave(context, name)
 

@@ -100,6 +100,7 @@ class Rollout:
         with local_corosync.conf_errors_as_failure():
             text = edit(self.text)
         self._refuse_risks(text)
+        # An interrupted command may have written the file without reloading it, so an unchanged file is not enough.
         if text != self.text or any(ring.not_in_force for ring in self.rings.values()):
             self._reject_corosync_only_nodes()
             self._put(text, trial=trial)
@@ -132,6 +133,7 @@ class Rollout:
                 self._refuse_last_link(name, addresses)
         self._refuse_risks(text)
         self._reject_corosync_only_nodes()
+        # Validate the final file before the intermediate one takes the node or its links out of the configuration.
         self._put(text, trial=True)
         if trial:
             return
@@ -139,6 +141,7 @@ class Rollout:
             self._put(between)
             self._reload()
         finally:
+            # Even after a failure, the members must not keep a file that lacks the node or its links.
             self._put(text, undo=False)
         self._reload()
 
@@ -172,6 +175,8 @@ class Rollout:
             if gone is None:
                 return
             text = node_list.with_next_version(node_list.without_node(self.text, name))
+        # The shorter node list takes effect only after the node has stopped. Until then, the others need the old number
+        # of votes.
         for ring in self.rings.values():
             if name in ring.ring and ring.votes - gone.votes < ring.needed <= ring.votes:
                 raise self._without_quorum(f"when {name} has stopped")
@@ -203,6 +208,7 @@ class Rollout:
             meanwhile = with_value(text, "totem.miss_count_const", "1")
         key = os.urandom(node_list.KEY_BYTES)
         locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
+        # The new key is encrypted with each member's public key, so that the old key does not reveal it.
         self._put(meanwhile, boxes=tuple(KeyBox(node, wrap_key(key, lock)) for node, lock in locks.items()))
         self._reload()
         self._put(text, undo=False)

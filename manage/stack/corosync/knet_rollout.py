@@ -106,6 +106,7 @@ def install(conversion: Conversion) -> None:
     repeat = "The nodes may use different transports. Keep Corosync stopped on all nodes until this command succeeds."
     written = put_file(conversion.pending, str(local_corosync.conf_path()), content)
     require_success("the conversion is incomplete", written, repeat)
+    # Nothing prevents a start of Corosync between the earlier check and the write.
     _run(nodes, _REQUIRE_STOPPED, "the files were converted, but Corosync may have started with an old file", stop)
 
 

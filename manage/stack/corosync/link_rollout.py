@@ -41,6 +41,7 @@ class LinkRollout:
             known = set(link_settings.ping_risks(root, link.number))
             risks = link_settings.ping_risks(parse(text), link.number)
             refuse([risk for risk in risks if risk not in known], can_force=True)
+        # Check the final file first, because the steps below may remove the old link before they add the new one.
         self._rollout.change(lambda _: text, trial=True)
         if trial:
             return

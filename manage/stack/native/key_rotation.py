@@ -31,7 +31,9 @@ def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str,
         members = _keys(client.change_files(None, trial=True))
         number = free_number(members.values())
         assert number is not None, "one key is left"
+    # Each run creates its own key, and its last step also removes the keys of interrupted runs.
     secret = new_secret()
+    # The new key is encrypted with each member's public key, so that the old key does not reveal it.
     boxes = tuple(KeyBox(node, wrap_key(secret, keys.lock)) for node, keys in members.items())
     names = ", ".join(members)
     steps: tuple[tuple[FileChange, str], ...] = (
@@ -58,6 +60,7 @@ def _drop_unused(client: Client, members: dict[str, Keys]) -> None:
     """Remove the unused keys that interrupted key rotations left in authkeys, so that their key numbers can be used
     again.
     """
+    # After an interruption, the members may send with different keys. A member cannot drop the key that it sends with.
     sealing = next(iter(members.values())).sealing
     _require_success(client.change_files(SealWith(sealing)))
     _require_success(client.change_files(DropKeys(sealing)))

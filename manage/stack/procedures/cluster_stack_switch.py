@@ -116,6 +116,7 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
         if both.has_sbd:
             sbd_unit.bind_to_node(engine)
         make_directory(directories.run, 0o755)
+        # Without this file, the node would stop on detecting the other stack, and would stop its resources too.
         (directories.run / CHANGING).touch()
 
     with (directories.state / _LOCK).open("w") as lock:

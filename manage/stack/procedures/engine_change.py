@@ -131,8 +131,12 @@ def _change(
     require_approval(
         context, f"Restart the cluster on {', '.join(names)} with {STACK_NAMES[wanted]}? Resources keep running"
     )
+    # Every node stores the files of both stacks before any node restarts. Once the cluster has split, each partition
+    # must be able to finish or roll back the change alone.
     _step_on_nodes(names, wanted, "prepare", msgspec.json.encode(ring))
     settle(context)
+    # Nodes on different stacks form two clusters, and both may have quorum. The marks keep each of them from starting
+    # resources and from fencing the other.
     context.backend.apply(
         migrated_node_attributes.marking_requests(Document.from_bytes(context.backend.read()), members, wanted)
     )
@@ -279,6 +283,7 @@ def _unmark(context: ProcedureContext, document: Document, members: Sequence[Mem
 def _switch(context: ProcedureContext, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
     """Restart the nodes with the new stack and wait for this node. Raise ProcedureError if it fails to start."""
     context.info(f"restarting {', '.join(names)} with {STACK_NAMES[wanted]}; resources keep running")
+    # The other nodes go first, because this node can no longer reach them once it has left the old stack.
     for ran in run_on(
         [name for name in names if not is_local_node(name)], [*_COMMAND, wanted, STEP, "begin"], _STEP_S_MAX
     ):
@@ -301,6 +306,7 @@ def _switch_all(context: ProcedureContext, wanted: Engine, names: Sequence[str],
         late = ", ".join(error.nodes)
         text = f"{late} did not rejoin: see {directories.log / cluster_stack_switch.LOG} there for the reason"
         raise ProcedureError(text, _recovery_hints(wanted, f"on {late}"), error.rc) from None
+    # The saved files are needed for a rollback until all nodes have rejoined.
     run_on(names, [*_COMMAND, wanted, STEP, "forget"], _STEP_S_MAX)
     context.info(f"all nodes run with {STACK_NAMES[wanted]}: check 'crm status', then run 'crm maintenance off'")
 
@@ -335,6 +341,7 @@ def run_step(step: str, wanted: Engine, read_input: Callable[[], bytes]) -> str:
         case "switch":
             time.sleep(_ANSWER_S)
             document = stored_document(directories)
+            # The node restarts with the CIB on its own disk, so a change that is only in memory would not protect it.
             if not (_marked_nodes(document) and cluster_options(document).maintenance_mode):
                 raise ProcedureError(
                     "this node's cluster stack was not changed: its saved CIB must show that a stack "

@@ -202,6 +202,7 @@ def _timeouts(request: Request, daemons: list[SbdDaemon], current: Mapping[str, 
             timeouts["msgwait"] = needed
         elif crashdump_s != before_s:
             timeouts["msgwait"] = max(needed, current["msgwait"] + crashdump_s - before_s)
+    # Fencing is reported as successful after msgwait, so the target's watchdog must have reset it by then.
     if timeouts["msgwait"] < needed:
         dump = " plus the crash dump" if crashdump_s else ""
         text = f"a node may take {needed} s, twice its watchdog-timeout{dump}, to reset"
@@ -291,6 +292,8 @@ def _check_deferral(planned: Plan, obstacle: str) -> None:
 
 def _apply_at_next_start(context: ProcedureContext, planned: Plan) -> None:
     disks = planned.request.disks
+    # Restrict the fence devices first. Once the settings are written, any restart makes a node stop watching the
+    # removed disks.
     if not set(configured_disks(planned.daemons)) <= set(disks):
         _restrict_fence_devices(context, disks)
     if _is_cluster_stopped(context):
@@ -344,9 +347,11 @@ def apply_now(context: ProcedureContext, planned: Plan, *, enables_fencing: bool
     try:
         preconditions.wait_until_unused(context)
         stop_daemons(planned.nodes)
+        # The other disks are written only now, because sbd may reset a node if a watched disk is reinitialised.
         _write_disks(planned, [disk for disk in disks if disk not in idle])
         _write_settings(context, planned, is_unit_required=True)
         start_daemons(planned.nodes, disks)
+        # Not in a `finally`: while sbd is down on a node, fence_sbd would report success without resetting it.
         changes = edit(context.backend, resume, context.force)
     except Failure as error:
         retry = shlex.join(["crm", "-F", "cluster", "init", "sbd", "-s", ";".join(disks)])
@@ -371,11 +376,13 @@ def _write_disks(planned: Plan, disks: list[str]) -> None:
     for disk in disks:
         if disk in planned.to_write and (problem := write_disk(reader_of(planned.nodes), disk, planned.timeouts)):
             raise ProcedureError(f"{disk} could not be written: {problem}")
+        # If the path names another disk on some node, that node would never read the message that fences it.
         if len(set(read_uuids(planned.nodes, disk).values())) > 1:
             raise ProcedureError(f"{disk} is not the same disk on all nodes: use its name in /dev/disk/by-id")
 
 
 def _values(request: Request) -> dict[str, str]:
+    # sbd must monitor only its disks. If it monitored Pacemaker, which does not run here, it could reset the node.
     values = {"SBD_DEVICE": ";".join(request.disks), "SBD_PACEMAKER": "no", "SBD_SYNC_RESOURCE_STARTUP": "no"}
     if request.watchdog:
         values["SBD_WATCHDOG_DEV"] = request.watchdog

@@ -57,6 +57,7 @@ def unarmed_nodes(context: ProcedureContext, nodes: Sequence[str]) -> list[str]:
 
 def enable(context: ProcedureContext, nodes: Sequence[str]) -> None:
     """Enable watchdog fencing. Raise ProcedureError if a node's watchdog is not armed."""
+    # The cluster assumes that a lost node has reset itself. Without an armed watchdog, its resources could run twice.
     if unarmed := unarmed_nodes(context, nodes):
         text = f"watchdog fencing was not enabled, because the watchdog cannot reset {', '.join(unarmed)}"
         raise ProcedureError(f"{text}: run 'heartbeat status' there, and see the log for the reason")
@@ -68,6 +69,7 @@ def enable(context: ProcedureContext, nodes: Sequence[str]) -> None:
 
 def disable(context: ProcedureContext, nodes: Sequence[str]) -> None:
     """Disable watchdog fencing and release the watchdog devices."""
+    # The cluster must stop relying on the watchdogs before any node releases its device.
     edit(context.backend, lambda copy: set_option(copy, PROPERTY, "0"))
     settle(context)
     use_watchdogs(context, dict.fromkeys(nodes, ""))
