@@ -64,7 +64,13 @@ class User:
 
     def applies(self) -> None:
         self.window.wait_for("Save for later")
-        self.presses("Apply", "Done: Apply")
+        # The page ignores a click just after its preview has changed, and a slow machine delivers the preview late.
+        self.window.tell("addEventListener('submit', (event) => (window.isSent = !event.defaultPrevented))")
+        with self.window.leaving():
+            while self.window.tell("Boolean(window.isLeft && !window.isSent)"):
+                self.window.click("Apply")
+        self.window.wait_for("Done: Apply")
+        self.window.wait_until(READY)
 
     def commits(self, line: str) -> None:
         self.opens("/drafts/new?kind=text")
