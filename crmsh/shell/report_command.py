@@ -141,6 +141,7 @@ def _own_part(top: Path, name: str, request: ReportRequest, backend: Backend) ->
         NodeDirectories.from_environment(),
         status_text=status_text,
         preference_files=(preferences.SYSTEM_FILE, os.path.join(preferences.directory(), "crm.conf")),
+        tz=os.environ.get("TZ", ""),
     )
     part.collect()
     return part.problems

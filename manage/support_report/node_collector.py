@@ -68,7 +68,8 @@ class _MaskedCib(Backend):
 class NodeCollector:
     """Writes this node's report files to a directory. `problems` describes the items that are missing.
 
-    The shell supplies `status_text`, which formats the status or raises Failure, and the paths of its `crm.conf` files.
+    The shell supplies `status_text`, which formats the status or raises Failure, the paths of its `crm.conf` files,
+    and the value of its variable TZ.
     """
 
     def __init__(
@@ -80,6 +81,7 @@ class NodeCollector:
         *,
         status_text: Callable[[Backend], str],
         preference_files: Sequence[str],
+        tz: str,
     ) -> None:
         self._into = into
         self._request = request
@@ -87,6 +89,7 @@ class NodeCollector:
         self._directories = directories
         self._status_text = status_text
         self._preference_files = preference_files
+        self._zone = zone_name(tz)
         self._masking = Masking(request.patterns)
         self.problems: list[str] = []
 
@@ -100,7 +103,7 @@ class NodeCollector:
         self._log(log, LOG_NAMES[0])
         for name in self._request.extra_logs:
             self._extra_file(Path(name))
-        self._write(ZONE_FILE, zone_name(os.environ.get("TZ", "")))
+        self._write(ZONE_FILE, self._zone)
         self._incidents()
         if self._request.traces:
             self._traces()
