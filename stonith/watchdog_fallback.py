@@ -72,7 +72,7 @@ class WatchdogFallback:
             if not job.begun:
                 return JobResult(ok=False, by=self._node, reason=TARGET_REJOINED, cancelled=True)
             return None  # The target was asked to reset, and has not left the view yet.
-        # Calculate the deadline anew each time. It moves if a node from another partition joins, because that node may
+        # Recalculate the deadline each time. It moves if a node from another partition joins, because that node may
         # have acknowledged the target's heartbeats until then.
         try:
             down_at = self._watchdogs.down_at(job.target, job.life)

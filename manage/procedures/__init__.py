@@ -1,1 +1,1 @@
-"""What long operations share: their interface, the cluster-wide lock, temporary states and waiting."""
+"""The interface, cluster-wide lock, temporary states and waits that long operations share."""
