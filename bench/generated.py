@@ -139,6 +139,16 @@ class _Cluster:
                 )
             self._places[f"r{number}"] = place
 
+    def add_banned(self, numbers: range) -> None:
+        """Add stopped primitives that no node may run."""
+        for number in numbers:
+            self._resources.append(_primitive(number))
+            self._places[f"r{number}"] = ""
+            self._constraints.append(
+                f'<rsc_location id="l{number}" rsc="r{number}"><rule id="l{number}-rule" score="-INFINITY">'
+                f'<expression id="l{number}-ping" attribute="ping" operation="not_defined"/></rule></rsc_location>'
+            )
+
     def add_chain(self, numbers: range, score: str) -> None:
         """Add a chain of colocated primitives. They run on node2, or on alternate nodes if the score is negative."""
         for number in numbers:
@@ -235,6 +245,7 @@ SHAPES: dict[str, Callable[[_Cluster, range], None]] = {
     "clones": _Cluster.add_clones,
     "sets": lambda made, numbers: made.add_sets(numbers, 5),
     "many-nodes": _Cluster.add_alone,
+    "all-down": _Cluster.add_banned,
     "one-group": lambda made, numbers: made.add_groups(numbers, len(numbers)),
     "one-set": lambda made, numbers: made.add_sets(numbers, len(numbers)),
 }

@@ -40,7 +40,6 @@ from pengine.placement.readiness import unready_resources
 from pengine.status.retryable_failures import recorded_name
 from pengine.working_set.action_creation import first_action
 from pengine.working_set.cluster_model import Cluster, Node, Resource
-from pengine.working_set.score_change_log import Contribution
 
 
 class NothingToExplain(Exception):
@@ -68,8 +67,7 @@ def explain(cluster: Cluster, name: str, node_name: str | None = None) -> Explan
     if not found:
         raise NothingToExplain("resource", name, sorted(_all_names(cluster)))
     primitives = [part for item in found for part in _primitives(item)]
-    rows = cluster.ledger.contributions({part.id for part in primitives})
-    explainer = _Explainer(cluster, node, {key: effective_contributions(value) for key, value in rows.items()})
+    explainer = _Explainer(cluster, node)
     parts = [explainer.part(part) for part in primitives]
     actions: list[ActionView] = []
     for item in found:
@@ -80,9 +78,12 @@ def explain(cluster: Cluster, name: str, node_name: str | None = None) -> Explan
 
 
 def _find(cluster: Cluster, name: str) -> list[Resource]:
-    everything = [item for resource in cluster.resources for item in _all(resource)]
-    exact = [item for item in everything if item.id == name]
-    return exact or [item for item in everything if item.base_id == name or item.history_id == name]
+    if not cluster.by_any_name:
+        for item in (item for resource in cluster.resources for item in _all(resource)):
+            for each in {item.id, item.base_id, item.history_id or item.id}:
+                cluster.by_any_name.setdefault(each, []).append(item)
+    named = cluster.by_any_name.get(name, [])
+    return [item for item in named if item.id == name] or named
 
 
 def _all(resource: Resource) -> list[Resource]:
@@ -118,10 +119,9 @@ def _collectives(resource: Resource) -> list[Resource]:
 
 
 class _Explainer:
-    def __init__(self, cluster: Cluster, node: Node | None, rows: dict[str, list[Contribution]]) -> None:
+    def __init__(self, cluster: Cluster, node: Node | None) -> None:
         self._cluster = cluster
         self._node = node
-        self._rows = rows
 
     def part(self, resource: Resource) -> PartView:
         """Explain the placement and actions of one primitive."""
@@ -152,7 +152,7 @@ class _Explainer:
     def _node_views(self, resource: Resource) -> list[NodeScore]:
         cluster = self._cluster
         withheld = withheld_promotion(cluster, resource)
-        rows = self._rows[resource.id]
+        rows = effective_contributions(cluster.ledger.explain(resource.id))
         views = []
         for node in cluster.nodes:
             score = resource.placement.allowed.scores[node.index]

@@ -401,6 +401,7 @@ class Cluster:
         "assumes_claims",
         "awaited_targets",
         "awaiting_fencing",
+        "by_any_name",
         "by_history",
         "by_id",
         "clear_failcounts",
@@ -494,6 +495,8 @@ class Cluster:
         self.resources: list[Resource] = []
         """The top-level resources, highest priority first."""
         self.by_id: dict[str, Resource] = {}
+        self.by_any_name: dict[str, list[Resource]] = {}
+        """The resources by ID, base ID and history ID. The first explanation fills it, after the scheduler has run."""
         self.by_history: dict[str, Resource] = {}
         self.left_out: SkippedResources | None = None
         """The resources that an incremental run skips, or None if the run is not incremental."""

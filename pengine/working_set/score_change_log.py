@@ -50,12 +50,15 @@ class NodeChoice(msgspec.Struct):
 class Ledger:
     """All score changes of a scheduler run, stored as plain tuples until they are queried."""
 
-    __slots__ = ("_bans", "_choices", "_names", "_rows", "changed", "ignored", "nowhere", "orders")
+    __slots__ = ("_bans", "_choices", "_indexed", "_names", "_positions", "_rows", "changed", "ignored", "nowhere", "orders")
 
     def __init__(self) -> None:
         self._rows: list[tuple[str, int, str, str, int, int]] = []
         self._bans: dict[int, list[int]] = {}
         """The node indices of each row that bans a resource from several nodes, by row position."""
+        self._positions: dict[str, list[int]] = {}
+        """The positions of each resource's rows among the first `_indexed` rows. Only a query extends this index."""
+        self._indexed = 0
         self._choices: dict[str, tuple[int, str, tuple[tuple[int, int], ...]]] = {}
         self._names: list[str] = []
         self.orders: list[tuple[str, str, str, str, str]] = []
@@ -106,17 +109,15 @@ class Ledger:
 
     def explain(self, resource: str, node: str | None = None) -> list[Contribution]:
         """Return the contributions to the scores of a resource, for one node or for all."""
-        rows = self.contributions({resource})[resource]
-        return [row for row in rows if node is None or row.node == node]
-
-    def contributions(self, resources: set[str]) -> dict[str, list[Contribution]]:
-        """Return the score contributions of each of the given resources, in order."""
-        found: dict[str, list[Contribution]] = {resource: [] for resource in resources}
-        names = self._names
-        for position, (resource, index, source, constraint, amount, result) in enumerate(self._rows):
-            if resource in found:
-                for place in self._bans[position] if index < 0 else (index,):
-                    found[resource].append(Contribution(resource, names[place], source, constraint, amount, result))
+        for position in range(self._indexed, len(self._rows)):
+            self._positions.setdefault(self._rows[position][0], []).append(position)
+        self._indexed = len(self._rows)
+        found = []
+        for position in self._positions.get(resource, ()):
+            _, index, source, constraint, amount, result = self._rows[position]
+            for place in self._bans[position] if index < 0 else (index,):
+                if node in (None, self._names[place]):
+                    found.append(Contribution(resource, self._names[place], source, constraint, amount, result))
         return found
 
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from cib.values.rules import Condition, NodeCondition, Rule
 from cib.values.scalars import MINUS_INFINITY, format_score
 from manage.common.suggested_fix import advise
-from manage.health.failover_readiness.dependencies import ancestry, primitives_of
+from manage.health.failover_readiness.dependencies import ancestry
 from manage.resources.replication.replica_sync_state import Replica, Sync
 from manage.state.simulation.explanation_messages import cause, remedy
 from manage.state.status.failover_readiness import FailoverReason
@@ -31,8 +31,6 @@ class PlacementRules:
         self._cluster, self._procedure_bans = cluster, procedure_bans
         self.nodes = [each for each in cluster.nodes if _is_host(each)]
         self._states = {each: node_state(cluster, each) for each in self.nodes}
-        primitives = [each for top in cluster.resources for each in primitives_of(top)]
-        self._rows = cluster.ledger.contributions({each.id for each in primitives})
         self._replicas = {(each.instance.resource, each.instance.host): each for each in replicas}
         sets = (each for status in cluster.state.node_status for each in status.transient.sets)
         transient = {name for each in sets for name, _ in each.pairs}
@@ -48,7 +46,7 @@ class PlacementRules:
         """Return the obstacles on a node, or None if the configuration deliberately excludes that node."""
         score, found = primitive.placement.allowed.scores[node.index], []
         if score < 0 or score == ABSENT:
-            rows = [each for each in self._rows.get(primitive.id, ()) if each.node == node.name]
+            rows = self._cluster.ledger.explain(primitive.id, node.name)
             found = [each for each in obstacles(self._cluster, primitive, node, rows) if each != self._states[node]]
             if not found:
                 return None

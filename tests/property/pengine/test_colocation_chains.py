@@ -25,8 +25,7 @@ def test_cached_preferences_match_visiting_every_dependent(monkeypatch: pytest.M
         monkeypatch.setattr(colocation_chains, "SUMS_MAX", 10**9 if seed % 10 else 40)
         cached = schedule(state, NOW)
         assert decision(cached) == decision(visited)
-        names = set(visited.placements)
-        assert cached.ledger.contributions(names) == visited.ledger.contributions(names)
+        assert all(cached.ledger.explain(name) == visited.ledger.explain(name) for name in visited.placements)
         return cached.cluster.preference_steps < visited.cluster.preference_steps
 
     assert try_seeds(saves_steps, CLUSTERS) > CLUSTERS // 2

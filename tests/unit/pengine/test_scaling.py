@@ -8,9 +8,10 @@ import pytest
 from bench.generated import SITUATIONS, Situation, chain, mixed, shaped
 from cib.document import Document
 from pengine import scheduler
+from pengine.explain.resource_placement import explain
 from pengine.simulation.graph_execution import simulate
 from pengine.unpack import unpack
-from tests.work import calls_of
+from tests.work import calls_of, lines_of
 
 _EXPONENT_MAX = 1.15
 _NOW = 1_700_000_000
@@ -42,6 +43,15 @@ def test_explaining_a_long_group_takes_constant_work_per_member() -> None:
         return calls_of(lambda: scheduler.schedule(state, _NOW, complete=True))
 
     assert math.log2(calls(600) / calls(300)) <= _EXPONENT_MAX
+
+
+def test_explaining_every_stopped_resource_takes_constant_work_for_each() -> None:
+    def lines(primitives: int) -> int:
+        state = unpack(Document.from_bytes(shaped("all-down", primitives).encode()))
+        cluster = scheduler.schedule(state, _NOW).cluster
+        return lines_of(lambda: [explain(cluster, f"r{number}") for number in range(primitives)])
+
+    assert math.log2(lines(200) / lines(100)) <= _EXPONENT_MAX
 
 
 def test_ordered_sets_take_constant_work_per_pair_after_node_loss() -> None:
