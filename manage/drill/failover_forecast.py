@@ -48,11 +48,6 @@ from stonith.unfenceable_nodes import nodes_without_fencing
 
 PAIRS_UP_TO = 8
 """The largest cluster for which pairs of nodes are simulated by default. 32 nodes have 496 pairs."""
-EXPLAINED_MAX = 5
-"""The maximum number of unrecovered services per scenario for which the cause is determined.
-
-Each explanation reads the scores of all resources, so explaining every service would take quadratic time.
-"""
 LEVELS = (WRONG, RISK, WELL)
 
 Trouble = tuple[str, Remedy]
@@ -93,8 +88,6 @@ class Fate(Struct, frozen=True):
     """The predicted host of each bundle node in `after`."""
     kept: tuple[str, ...] = ()
     """The nodes in `after` on which the service runs without interruption."""
-    is_why_omitted: bool = False
-    """Whether `why` is empty because the drill explains only five services per scenario."""
 
 
 class Loss(Struct, frozen=True):
@@ -296,7 +289,7 @@ class Forecaster:
             fates = list(self._explained(fates, ending, ways))
         arrivals = [each for fate in fates for each in fate.arrivals]
         troubles += self._dangers(lost, ending, fates, device)
-        ways += (mend for _, mend in troubles)
+        ways[:0] = (mend for _, mend in troubles)  # The text abbreviates the advice for individual services.
         is_untried = any(not each.last_at for each in arrivals)
         if is_untried and not ways:
             ways.append(remediation_advice.try_failover(lost))
@@ -450,7 +443,7 @@ class Forecaster:
         return replica.sync_at_promotion, replica.detail
 
     def _explained(self, fates: list[Fate], ending: SimulationResult, mends: list[Remedy]) -> Iterator[Fate]:
-        wanted = [each.service for each in fates if not each.after][:EXPLAINED_MAX]
+        wanted = {each.service for each in fates if not each.after}
         parts = {each.name: each.parts for each in self._served if each.name in wanted}
         for fate in fates:
             missing = (p for p in parts.get(fate.service, ()) if not ending.places.nodes_of_part(p))
@@ -459,7 +452,7 @@ class Forecaster:
             if part is not None and not ways:
                 ways = [advise(f"Find out what keeps {part.name} off the other nodes", "crm explain", part.name)]
             mends += ways
-            yield replace(fate, why=why, is_why_omitted=not fate.after and fate.service not in parts)
+            yield replace(fate, why=why)
 
     def _why_unpromoted(self, part: ServicePart, ending: SimulationResult) -> tuple[str, list[Remedy]] | None:
         """Explain why no surviving instance of a resource can be promoted, and suggest a fix.

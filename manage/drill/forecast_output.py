@@ -7,14 +7,15 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ipc.text.formatting import align_columns
+from ipc.text.formatting import abbreviated, align_columns
 from manage.common.durations import human_duration
-from manage.drill.failover_forecast import EXPLAINED_MAX, Arrival, Fate, Forecast, Loss, abbreviated_list
+from manage.drill.failover_forecast import Arrival, Fate, Forecast, Loss, abbreviated_list
 from manage.health.findings.health_finding import RISK, SEVERITIES, WELL, WRONG
 from manage.resources.replication.replica_sync_state import Sync
 
 HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
 SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")
+_LINES_MAX = 5
 CERTAIN = (
     "the 'outcome' column is computed by the scheduler; the columns after it are based on past observations "
     "of the cluster"
@@ -86,13 +87,13 @@ def describe_outcome(loss: Loss) -> str:
     return "; ".join(f"{abbreviated_list(names, 2)} {movement}" for movement, names in targets.items()) or unmoved
 
 
-def reasons(loss: Loss) -> list[str]:
+def reasons(loss: Loss, *, abbreviate: bool = False) -> list[str]:
     """Return the problems and risks of a failure scenario."""
     untried = (f"{each.resource} on {each.node}" for fate in loss.fates for each in fate.arrivals if not each.last_at)
     never = abbreviated_list(dict.fromkeys(untried))
     whys = [f"{each.service}: {each.why}" for each in loss.fates if each.why]
-    if unexplained := abbreviated_list(each.service for each in loss.fates if each.is_why_omitted):
-        whys.append(f"{unexplained}: not explained, because the drill explains {EXPLAINED_MAX} services per scenario")
+    if abbreviate:
+        whys = abbreviated(whys, _LINES_MAX, "more services stay down; --json has their reasons")
     return [*loss.remarks, *whys, *([f"never started or promoted on the failover node: {never}"] if never else [])]
 
 
@@ -158,8 +159,8 @@ def _movement(fate: Fate) -> str:
 
 
 def _below(loss: Loss) -> Iterator[str]:
-    yield from (f"    {each}" for each in reasons(loss))
-    yield from (f"    advice: {each}" for each in loss.mends)
+    yield from (f"    {each}" for each in reasons(loss, abbreviate=True))
+    yield from (f"    advice: {each}" for each in abbreviated(loss.mends, _LINES_MAX, "more in --json"))
 
 
 def _format_downtime(fates: Sequence[Fate]) -> str:

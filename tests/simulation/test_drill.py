@@ -96,13 +96,14 @@ def test_the_worst_scenario_is_listed_first_with_advice(pair):
     assert (device.title, device.level) == ("device fence", "risk")
 
 
-def test_services_beyond_the_limit_of_explanations_are_marked():
+def test_every_lost_service_is_explained_and_only_the_text_is_abbreviated():
     rules = "".join(f'<rsc_location id="no-{name}" rsc="{name}" node="n1" score="-INFINITY"/>' for name in "abcdefg")
     configured = constrained(cib(*map(dummy, "abcdefg"), stonith=True, nodes=("n1", "n2")), rules)
     document = document_of(running_cluster("n1", "n2", cib=configured))
     loss = Forecaster(document, Evidence(), NOW).predict_node_loss("n2")
-    assert [(bool(each.why), each.is_why_omitted) for each in loss.fates] == [(True, False)] * 5 + [(False, True)] * 2
-    assert forecast_output.reasons(loss)[-1].startswith("f, g: not explained")
+    assert [f"no-{each.service}" in each.why for each in loss.fates] == [True] * 7
+    assert len(loss.remedies) == 7
+    assert forecast_output.reasons(loss, abbreviate=True)[-1].startswith("2 more services stay down")
 
 
 def test_harmless_device_losses_share_a_row_of_the_text():
