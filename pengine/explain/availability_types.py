@@ -7,6 +7,8 @@ from typing import Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from lrmd.exit_code_names import CODE_WORDS, STATUS_WORDS
+
 State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off"]
 """The availability of a service. These values are for programs. People see a `Condition`.
 
@@ -26,7 +28,7 @@ Condition = Literal[
 ]  # fmt: skip
 """The current state of a resource or service. The manual's page on crm_mon defines the words."""
 
-_TIMED_OUT, _NOT_RUNNING = 2, 7
+_GENERIC_ERROR = 1
 
 
 class ActualState(Struct, frozen=True):
@@ -145,6 +147,6 @@ def failure_description(reason: str, rc: int, status: int) -> str:
     """Describe why an operation failed, using the agent's exit reason if there is one."""
     if reason:
         return reason
-    if status == _TIMED_OUT:
-        return "timed out"
-    return "not running" if rc == _NOT_RUNNING else f"exit code {rc}"
+    if status > 0 and status in STATUS_WORDS:
+        return STATUS_WORDS[status].lower()
+    return CODE_WORDS[rc] if rc > _GENERIC_ERROR and rc in CODE_WORDS else f"exit code {rc}"

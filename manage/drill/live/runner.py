@@ -41,7 +41,6 @@ from manage.state.status.controller_status import fencing_views
 from manage.state.status.failover_readiness import ServiceFailover
 from manage.state.status.model import ClusterStatus
 from manage.state.status.service_status import read_status_with_services
-from pengine.explain.availability_types import failure_description
 
 DIRECTORY = "drills"
 POLL_S, POLL_BACKOFF_FACTOR = 0.25, 3
@@ -305,8 +304,7 @@ def failure_keys(status: ClusterStatus) -> frozenset[tuple[str, str, str]]:
 def new_failures(known: frozenset[tuple[str, str, str]], now: ClusterStatus) -> tuple[str, ...]:
     """Describe the failed operations that are not among the `failure_keys` in `known`."""
     return tuple(
-        f"{each.task} of {each.resource} failed on {each.node}: "
-        f"{failure_description(each.reason, each.rc, each.status_code)}"
+        f"{each.task} of {each.resource} failed on {each.node}: {each.cause}"
         for each in now.failures
         if (each.node, each.key, each.call) not in known
     )

@@ -12,7 +12,7 @@ from manage.health.findings.health_finding import REMEMBERED_S, RISK, UNSEEN, WR
 from manage.state.status.config_change_summary import label_for_enabling
 from manage.state.status.fencing_attempts import Attempts
 from manage.state.status.model import ClusterStatus, FencingView, NodeView
-from manage.state.status.stopped_resources import StoppedResources, failure_cause, listed, newest_failure
+from manage.state.status.stopped_resources import StoppedResources, listed, newest_failure
 
 END_MAINTENANCE = advise("When the work is finished, end maintenance mode", "crm maintenance off")
 SHOW_MEMBERSHIP = advise("Check which nodes and links are up", "heartbeat status")
@@ -218,7 +218,7 @@ def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | 
         summary = f"{name} is not connected yet"
         return Finding.of(WRONG, "nodes.connecting", summary, is_mending=status.summary.coordinator.quorate)
     cause = (
-        node.absent or _fenced_since_membership(status, node) or (failure_cause(failure) if failure is not None else "")
+        node.absent or _fenced_since_membership(status, node) or (failure.cause if failure is not None else "")
     )
     if node.absent:
         advice = advise("Start the remote daemon", "systemctl start", "pacekeeper-remoted", on=node.name)

@@ -14,7 +14,7 @@ from manage.health.findings.node_health_checks import END_MAINTENANCE
 from manage.state.status.config_change_summary import label_for_enabling
 from manage.state.status.failures import FLAPPING_COUNT, failover_advice
 from manage.state.status.model import ClusterStatus, FailureView, ResourceView, ToleratingMonitor
-from manage.state.status.stopped_resources import StoppedResources, failure_cause, newest_failure, show_failures
+from manage.state.status.stopped_resources import StoppedResources, newest_failure, show_failures
 
 _INFINITELY_OFTEN = 1_000_000
 _FLAPPING_S = 120
@@ -195,5 +195,5 @@ def _inherits_maintenance(primitive: ResourceView, status: ClusterStatus) -> boo
 
 
 def _with_task(failure: FailureView) -> str:
-    reason = failure_cause(failure)
+    reason = failure.cause
     return reason if reason.startswith(f"{failure.task} ") else f"{failure.task}: {reason}"

@@ -11,7 +11,6 @@ from manage.state.command_outcomes.goals import Goal, Wanted
 from manage.state.command_outcomes.service_states import DownResource, ServiceStates
 from manage.state.status.model import FailureView
 from manage.state.status.service_text import headline
-from pengine.explain.availability_types import failure_description
 
 SERVICES_MAX = 20
 """The maximum number of healthy services to list. The rest are only counted."""
@@ -188,5 +187,4 @@ def _new_fencing(before: ServiceStates, after: ServiceStates) -> list[str]:
 
 def _describe(failure: FailureView) -> str:
     task = "probe" if (failure.task, failure.interval_ms) == ("monitor", 0) else failure.task
-    reason = failure_description(failure.reason, failure.rc, failure.status_code)
-    return f"{task} of {failure.resource} failed on {failure.node}: {reason}"
+    return f"{task} of {failure.resource} failed on {failure.node}: {failure.cause}"

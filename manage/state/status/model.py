@@ -12,7 +12,7 @@ from manage.state.status.failover_readiness import ServiceFailover
 from manage.state.status.replication_status import ReplicaStatus
 from manage.state.status.result_codes import status_text
 from pengine.explain.actual_state import Observed
-from pengine.explain.availability_types import Service
+from pengine.explain.availability_types import Service, failure_description
 from stonith.messages import FencingState
 
 UNKNOWN = "unknown"
@@ -323,6 +323,11 @@ class FailureView(Struct):
     queue_ms: int | None
     error_lines: tuple[str, ...] = ()
     """The last output of the agent, container or unit."""
+
+    @property
+    def cause(self) -> str:
+        """The agent's exit reason, or else a description of the exit code or status."""
+        return failure_description(self.reason, self.rc, self.status_code)
 
 
 class BanView(Struct):

@@ -117,7 +117,7 @@ def _describe_stopped(
         way = advise(
             "Make sure that it is stopped there, then clear the failure", "crm resource cleanup", root, risk=risk
         )
-        return idle(state, f"its {failure.task} failed on {failure.node}: {failure_cause(failure)}", way)
+        return idle(state, f"its {failure.task} failed on {failure.node}: {failure.cause}", way)
     if claim_notices(status.topics, (root,)):
         return idle(state, "the service may still be active elsewhere", show_reason(root), PLANNED)
     if reason is None:
@@ -153,11 +153,6 @@ def newest_failure(status: ClusterStatus, resource: str, node: str = "") -> Fail
     """Return the most recent failed operation of a resource, on `node` if given."""
     mine = [each for each in status.failures if each.resource == resource and node in ("", each.node)]
     return max(mine, key=lambda each: each.last_change or 0, default=None)
-
-
-def failure_cause(failure: FailureView) -> str:
-    """Return the agent's exit reason for a failure, or else a description of its exit code or status."""
-    return failure.reason or (failure.rc_text if failure.status_code == 0 else failure.status)
 
 
 def _root(name: str, why: Mapping[str, InactiveReason]) -> str:
