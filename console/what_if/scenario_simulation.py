@@ -8,6 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.document import Document
+from cib.values.attribute_names import base_name
 from console.what_if.injected_events import LOST, STEPS_MAX, Supposition, inject_event
 from ipc import exit_codes
 from ipc.tool_error import Failure
@@ -175,13 +176,13 @@ def _quorum(now: ClusterStatus, then: ClusterStatus) -> Iterator[str]:
 
 def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
     later = {view.id: view for view in then.resources}
+    lost = _available_parts(now) - _available_parts(then)
     for view in now.resources:
         other = later.get(view.id)
         before, after = _where(view), _where(other) if other is not None else "nowhere"
         if before != after and not view.internal:
-            is_served = not view.is_fence_device and bool(view.running_on())
-            is_missing = is_served and (other is None or not _serves(view, other))
-            yield BeforeAfter(view.id, before, after, is_missing)
+            names = (view.id, *(base_name(each.id) for each in view.primitives()))
+            yield BeforeAfter(view.id, before, after, is_missing=not lost.isdisjoint(names))
 
 
 def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
@@ -189,20 +190,8 @@ def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
     return any(each.name in services and not each.is_missing for each in places)
 
 
-def _serves(view: ResourceView, other: ResourceView) -> bool:
-    """Return whether a service is still available after the simulated events.
-
-    A clone is available if an instance runs. If the clone had a promoted instance, it must still have one. Any other
-    service is available if all its previously running resources still run.
-    """
-    if view.kind in ("clone", "bundle"):
-        return any(node.online for node in other.running_on()) and (not _promoted(view) or _promoted(other))
-    running = {each.id for each in view.primitives() if each.nodes}
-    return running <= {each.id for each in other.primitives() if any(node.online for node in each.nodes)}
-
-
-def _promoted(view: ResourceView) -> bool:
-    return any(each.role == "Promoted" and node.online for each in view.primitives() for node in each.nodes)
+def _available_parts(status: ClusterStatus) -> set[str]:
+    return {part.name for service in status.services for part in service.parts if part.nodes}
 
 
 def _where(view: ResourceView) -> str:
