@@ -50,7 +50,18 @@ class NodeChoice(msgspec.Struct):
 class Ledger:
     """All score changes of a scheduler run, stored as plain tuples until they are queried."""
 
-    __slots__ = ("_bans", "_choices", "_indexed", "_names", "_positions", "_rows", "changed", "ignored", "nowhere", "orders")
+    __slots__ = (
+        "_bans",
+        "_choices",
+        "_indexed",
+        "_names",
+        "_positions",
+        "_rows",
+        "changed",
+        "ignored",
+        "nowhere",
+        "orders",
+    )
 
     def __init__(self) -> None:
         self._rows: list[tuple[str, int, str, str, int, int]] = []
@@ -115,9 +126,9 @@ class Ledger:
         found = []
         for position in self._positions.get(resource, ()):
             _, index, source, constraint, amount, result = self._rows[position]
-            for place in self._bans[position] if index < 0 else (index,):
-                if node in (None, self._names[place]):
-                    found.append(Contribution(resource, self._names[place], source, constraint, amount, result))
+            names = (self._names[place] for place in (self._bans[position] if index < 0 else (index,)))
+            wanted = (name for name in names if node in (None, name))
+            found += (Contribution(resource, name, source, constraint, amount, result) for name in wanted)
         return found
 
 

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from cib.values.rules import Condition, NodeCondition, Rule
 from cib.values.scalars import MINUS_INFINITY, format_score
 from manage.common.suggested_fix import advise
-from manage.health.failover_readiness.dependencies import ancestry
+from manage.health.failover_readiness.dependencies import ancestry, primitives_of
 from manage.resources.replication.replica_sync_state import Replica, Sync
 from manage.state.simulation.explanation_messages import cause, remedy
 from manage.state.status.failover_readiness import FailoverReason

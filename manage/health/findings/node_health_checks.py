@@ -217,9 +217,7 @@ def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | 
     if node.unclean:
         summary = f"{name} is not connected yet"
         return Finding.of(WRONG, "nodes.connecting", summary, is_mending=status.summary.coordinator.quorate)
-    cause = (
-        node.absent or _fenced_since_membership(status, node) or (failure.cause if failure is not None else "")
-    )
+    cause = node.absent or _fenced_since_membership(status, node) or (failure.cause if failure is not None else "")
     if node.absent:
         advice = advise("Start the remote daemon", "systemctl start", "pacekeeper-remoted", on=node.name)
     elif cause:
