@@ -10,7 +10,7 @@ command's arguments and environment. Each package covers one subject, and `.impo
 | `configuration` | crm syntax, and editing, checking, committing and undoing changes |
 | `drill` | simulated and live failure tests |
 | `fencing` | fence devices, SBD and watchdogs |
-| `frontend` | the snapshots, view models and actions of the web console and the full-screen `crm_mon` |
+| `frontend` | the snapshots, actions, drafts and history of the web console and the full-screen `crm_mon` |
 | `geo_tickets` | tickets and booth |
 | `health` | health checks and failover readiness |
 | `importers` | migration from Pacemaker, Heartbeat, keepalived and cman |

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from console.drafts.problems import DraftProblem
-from console.drafts.views import Changed, Contradiction
-from console.history.node_history_files import Missing
+from manage.frontend.drafts.problems import DraftProblem
+from manage.frontend.drafts.views import Changed, Contradiction
+from manage.frontend.history.node_history_files import Missing
 from manage.frontend.view_models.last_operations import Event
 from manage.frontend.view_models.nodes import Node
 from manage.state.history.timeline import Happening

@@ -6,13 +6,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from console.drafts.views import DraftView
-from console.history.configuration_diff import Changes
-from console.history.configuration_versions import Versions
-from console.history.log_lines import Lines
-from console.history.rollback import Documents
-from console.history.timeline import Story
-from console.history.transitions import Decision
 from console.view_models.constraints import Constraints
 from console.view_models.fencing import Fencing
 from console.view_models.users_and_roles import AccessScreen, UserRights
@@ -36,18 +29,25 @@ from console.web.multi_cluster_page import Headlines
 from console.web.peer_status import Seen
 from console.web.session_revocation import Revocation
 from console.web.what_if import Question
-from console.what_if.drill_results import Losses
-from console.what_if.scenario_simulation import Supposed
 from manage.configuration.editing.as_json import ConfigurationObjects
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.actions.catalogue import Order
 from manage.frontend.actions.job_records import Job
+from manage.frontend.drafts.views import DraftView
+from manage.frontend.history.configuration_diff import Changes
+from manage.frontend.history.configuration_versions import Versions
+from manage.frontend.history.log_lines import Lines
+from manage.frontend.history.rollback import Documents
+from manage.frontend.history.timeline import Story
+from manage.frontend.history.transitions import Decision
 from manage.frontend.view_models.health_findings import Health
 from manage.frontend.view_models.incidents import Record
 from manage.frontend.view_models.nodes import NodeDetails
 from manage.frontend.view_models.overview import Overview
 from manage.frontend.view_models.resource_details import ResourceDetails
 from manage.frontend.view_models.resources import Chosen, ResourceFilter
+from manage.frontend.what_if.drill_results import Losses
+from manage.frontend.what_if.scenario_simulation import Supposed
 from manage.resources.agents.metadata import AgentMetadata
 from manage.state.history.timeline import KINDS
 from manage.state.simulation.placement_explanation import ExplainedPlacement

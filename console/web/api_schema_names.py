@@ -5,16 +5,6 @@ Generated clients name their classes after these strings. Keep the string when y
 
 from __future__ import annotations
 
-from console.drafts import problems, views
-from console.history import (
-    configuration_diff,
-    configuration_versions,
-    log_lines,
-    node_history_files,
-    rollback,
-    timeline,
-    transitions,
-)
 from console.privileged import accounts
 from console.view_models import constraints, fencing, users_and_roles
 from console.web import (
@@ -29,11 +19,20 @@ from console.web import (
     session_revocation,
     what_if,
 )
-from console.what_if import drill_results, injected_events, scenario_simulation
 from manage.common import suggested_fix
 from manage.configuration.editing import as_json
 from manage.drill import failover_forecast
 from manage.frontend.actions import action_queue, definitions, job_records, preview
+from manage.frontend.drafts import problems, views
+from manage.frontend.history import (
+    configuration_diff,
+    configuration_versions,
+    log_lines,
+    node_history_files,
+    rollback,
+    timeline,
+    transitions,
+)
 from manage.frontend.view_models import (
     action_buttons,
     health_findings,
@@ -45,6 +44,7 @@ from manage.frontend.view_models import (
     resources,
     suggested_fixes,
 )
+from manage.frontend.what_if import drill_results, injected_events, scenario_simulation
 from manage.health.findings import fencing_limits, health_check_results
 from manage.resources.agents import metadata
 from manage.resources.replication import replica_sync_state

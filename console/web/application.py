@@ -14,8 +14,6 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.drafts.store import APPLY, Drafts
-from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
 from console.view_models.constraints import ROWS_MAX, constraints
 from console.view_models.metrics import TYPE, metrics
 from console.view_models.resource_graph import resource_graph
@@ -54,6 +52,8 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.frontend.actions.action_queue import ActionQueue
 from manage.frontend.cluster_snapshot import NEWEST, Snapshot
+from manage.frontend.drafts.store import APPLY, Drafts
+from manage.frontend.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.health_findings import health
 from manage.frontend.view_models.incidents import last_incidents

@@ -15,7 +15,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.history.node_history_files import Missing, NodeArchive, end_of, own_archive, report_archives
 from console.web.error_responses import API
 from console.web.peer_console_client import UnreachableConsole
 from console.web.request_context import RequestContext, context_of
@@ -23,7 +22,9 @@ from ipc import exit_codes
 from ipc.tool_error import Failure
 from ipc.transport.safe_decoding import from_json
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.frontend.history.node_history_files import Missing, NodeArchive, end_of, own_archive, report_archives
 from manage.frontend.page_render_thread import PageThread
+from manage.health import assessment
 from manage.state.history.log_locations import HistorySource
 from pengine.local_timezone import process_zone
 
@@ -101,7 +102,7 @@ class ClusterHistory:
         if read is None:
             text = f"{place.node or 'a file'} has no history: use 'crm console REPORT' to view the history in a report"
             raise Failure(exit_codes.UNIMPLEMENTED, text)
-        return [await own_archive(place.node, read)]
+        return [await own_archive(place.node, read, assessment)]
 
     async def with_report_end(self, place: HistoryScope) -> HistoryScope:
         """Extend the time range of a `crm report` archive to its last log entry, which can be later than its
@@ -115,7 +116,7 @@ class ClusterHistory:
     def _in_report(self, source: HistorySource) -> list[NodeArchive]:
         """Return each node's history files from a `crm report` archive, loading them only once."""
         if self._report is None or self._report[0] is not source:
-            shelves = report_archives(source)
+            shelves = report_archives(source, assessment)
             self._report, self._end = (source, shelves), end_of(shelves) + 1
         return self._report[1]
 

@@ -8,9 +8,6 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from cib.tree.xml import Element
-from console.drafts.agent_metadata import agent_named, all_agents
-from console.drafts.seen_versions import version_number
-from console.drafts.text_editing import lines_of, object_of
 from console.web.api_documents import (
     AgentList,
 )
@@ -24,6 +21,9 @@ from manage.configuration.editing.show import select, xml_of
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.agent_names import full_name
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.drafts.agent_metadata import agent_named, all_agents
+from manage.frontend.drafts.seen_versions import version_number
+from manage.frontend.drafts.text_editing import lines_of, object_of
 from manage.wizards.definition import load as load_wizard
 from manage.wizards.descriptions import wizard_details, wizard_list
 

@@ -11,12 +11,6 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from cib.tree.xml import Element
-from console.drafts.delete_and_revert import remove
-from console.drafts.draft import Draft
-from console.drafts.editing import EditTarget, open_object, save
-from console.drafts.store import APPLY
-from console.drafts.text_editing import add_lines, object_of
-from console.drafts.views import DraftView
 from console.web.action_confirmation import NotConfirmed
 from console.web.api_documents import (
     DraftChanges,
@@ -36,6 +30,12 @@ from manage.common.text_files import text_of
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.frontend.actions.action_queue import Shown
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.drafts.delete_and_revert import remove
+from manage.frontend.drafts.draft import Draft
+from manage.frontend.drafts.editing import EditTarget, open_object, save
+from manage.frontend.drafts.store import APPLY
+from manage.frontend.drafts.text_editing import add_lines, object_of
+from manage.frontend.drafts.views import DraftView
 
 PROGRAM_S = 100.0
 """How long an API request waits for a draft's preview."""

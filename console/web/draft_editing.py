@@ -14,21 +14,6 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.tree.xml import Element
-from console.drafts.agent_metadata import agent_named, all_agents
-from console.drafts.draft import Draft
-from console.drafts.editing import (
-    SETS,
-    VIEWS,
-    EditTarget,
-    OpenedObject,
-    content_digest,
-    form,
-    lines,
-    open_object,
-    save,
-    xml,
-)
-from console.drafts.forms import agent_of, differing_input, edited_values, fill_and_validate
 from console.web.draft_route_helpers import PLACE, DraftContext, reasons, submission_of
 from console.web.error_responses import path_of
 from console.web.request_bodies import form_of
@@ -40,6 +25,21 @@ from manage.configuration.editing.sections import RESOURCES
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parsed_objects import AgentSpec
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.drafts.agent_metadata import agent_named, all_agents
+from manage.frontend.drafts.draft import Draft
+from manage.frontend.drafts.editing import (
+    SETS,
+    VIEWS,
+    EditTarget,
+    OpenedObject,
+    content_digest,
+    form,
+    lines,
+    open_object,
+    save,
+    xml,
+)
+from manage.frontend.drafts.forms import agent_of, differing_input, edited_values, fill_and_validate
 
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")
 

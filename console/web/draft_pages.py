@@ -11,11 +11,6 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.catalogue.object_kinds import OBJECTS
-from console.drafts.browser_backup import BrowserCopy, browser_backup, restore_draft
-from console.drafts.delete_and_revert import revert
-from console.drafts.editing import SETS
-from console.drafts.store import apply_request
-from console.drafts.views import DraftView
 from console.web.action_confirmation import PATIENCE_S, needs_login
 from console.web.draft_route_helpers import PLACE, DraftContext, reasons, status_of
 from console.web.request_bodies import form_of
@@ -28,6 +23,11 @@ from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.editing.sections import kind_of, object_id
 from manage.configuration.editing.show import select
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.drafts.browser_backup import BrowserCopy, browser_backup, restore_draft
+from manage.frontend.drafts.delete_and_revert import revert
+from manage.frontend.drafts.editing import SETS
+from manage.frontend.drafts.store import apply_request
+from manage.frontend.drafts.views import DraftView
 
 LISTED_MAX = 500
 COMPARED_MAX = 5

@@ -13,11 +13,6 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from cib.tree.xml import Element
-from console.drafts.draft import Draft, DraftedConfiguration, Submission
-from console.drafts.problems import DraftProblem, agents_in, problems_of
-from console.drafts.seen_versions import SeenVersions
-from console.drafts.store import Drafts, apply_request
-from console.drafts.views import DraftView, build_draft_view
 from console.web.action_confirmation import ConfirmationFlow
 from console.web.error_responses import path_of, problem
 from console.web.page_layout_context import Head
@@ -31,6 +26,11 @@ from manage.frontend.actions.action_queue import ActionQueue, Shown
 from manage.frontend.actions.definitions import Order
 from manage.frontend.actions.preview import review_of
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.drafts.draft import Draft, DraftedConfiguration, Submission
+from manage.frontend.drafts.problems import DraftProblem, agents_in, problems_of
+from manage.frontend.drafts.seen_versions import SeenVersions
+from manage.frontend.drafts.store import Drafts, apply_request
+from manage.frontend.drafts.views import DraftView, build_draft_view
 from manage.frontend.page_render_thread import PageThread
 
 STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}

@@ -21,7 +21,6 @@ from console.web.error_responses import API, problem
 from console.web.page_layout_context import Head
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import render
-from console.what_if.drill_results import Losses, losses, page_rows
 from crmd.incidents.last_drill_result import Drilled, newest_drill
 from crmd.incidents.operation_timings import Starts
 from crmd.incidents.storage import ONLY_STARTS, NodeIncidents
@@ -32,6 +31,7 @@ from manage.drill import forecast_output
 from manage.drill.forecast_inputs import Evidence, fence_agent_names, with_disks, with_fence_agent, with_ha_cf
 from manage.frontend.cluster_subscription import ClusterFeed
 from manage.frontend.page_render_thread import PageThread
+from manage.frontend.what_if.drill_results import Losses, losses, page_rows
 from manage.nodes.remote_execution.run_on_nodes import PARALLEL_NODES_MAX
 
 PLACE = "/drill"

@@ -14,9 +14,14 @@ from starlette.requests import Request
 
 from cib.access.masking import has_masked_secrets
 from cib.values.version import ConfigurationVersion
-from console.history.cache import FileCache
-from console.history.configuration_diff import Changes, changes_in, compared, documents_of, masked_for_peers
-from console.history.configuration_versions import (
+from console.web.cluster_history import HERE, ClusterHistory, HistoryScope, history_scope, path_here
+from console.web.history_query import forwarded_range, requested_filter, requested_range
+from console.web.page_snapshots import snapshot_for
+from console.web.request_context import context_of
+from ipc.tool_error import Failure
+from manage.frontend.history.cache import FileCache
+from manage.frontend.history.configuration_diff import Changes, changes_in, compared, documents_of, masked_for_peers
+from manage.frontend.history.configuration_versions import (
     Version,
     Versions,
     all_versions,
@@ -24,18 +29,13 @@ from console.history.configuration_versions import (
     introducing_versions,
     versions_of,
 )
-from console.history.log_lines import Lines, all_lines, lines_of
-from console.history.node_history_files import NodeArchive
-from console.history.past_cluster_states import snapshot_of
-from console.history.report import ReportPart, combine_report, part_of
-from console.history.rollback import Documents, RollbackActions
-from console.history.timeline import Story, merge_timelines, node_timeline
-from console.history.transitions import Decision, input_of, transition_details
-from console.web.cluster_history import HERE, ClusterHistory, HistoryScope, history_scope, path_here
-from console.web.history_query import forwarded_range, requested_filter, requested_range
-from console.web.page_snapshots import snapshot_for
-from console.web.request_context import context_of
-from ipc.tool_error import Failure
+from manage.frontend.history.log_lines import Lines, all_lines, lines_of
+from manage.frontend.history.node_history_files import NodeArchive
+from manage.frontend.history.past_cluster_states import snapshot_of
+from manage.frontend.history.report import ReportPart, combine_report, part_of
+from manage.frontend.history.rollback import Documents, RollbackActions
+from manage.frontend.history.timeline import Story, merge_timelines, node_timeline
+from manage.frontend.history.transitions import Decision, input_of, transition_details
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.health_findings import health
 from manage.frontend.view_models.resource_details import ResourceDetails, resource_details

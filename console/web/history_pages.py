@@ -11,7 +11,6 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
 from console.web.api_documents import (
     TransitionList,
 )
@@ -25,6 +24,7 @@ from console.web.template_rendering import render
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.history.rollback import ROLL_BACK, UNDO_VERSION, RollbackActions
 from manage.frontend.page_render_thread import PageThread
 from manage.frontend.view_models.last_operations import events
 from manage.state.history.timeline import KINDS

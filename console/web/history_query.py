@@ -9,9 +9,9 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from cib.values.scalars import ValueFormatError
-from console.history.timeline import TimelineFilter
 from console.web.cluster_history import HistoryScope
 from console.web.time_range_errors import InvalidTimeRange
+from manage.frontend.history.timeline import TimelineFilter
 from manage.state.history.time_formats import parse_time
 from manage.state.history.timeline import KINDS, Kind
 

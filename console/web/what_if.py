@@ -22,12 +22,12 @@ from console.web.page_layout_context import Head
 from console.web.request_bodies import body_of, decode_json
 from console.web.request_context import RequestContext, context_of
 from console.web.template_rendering import render
-from console.what_if.injected_events import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
-from console.what_if.scenario_simulation import Supposed, simulate_scenario
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.frontend.cluster_snapshot import Snapshot
 from manage.frontend.page_render_thread import PageThread
+from manage.frontend.what_if.injected_events import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
+from manage.frontend.what_if.scenario_simulation import Supposed, simulate_scenario
 
 PLACE = "/what-if"
 PROGRAM_S = 100.0

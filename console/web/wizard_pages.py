@@ -12,18 +12,6 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from cib.configuration import fenceable_nodes
-from console.drafts.draft import Draft
-from console.drafts.form_fields import FieldGroup
-from console.drafts.wizards import (
-    all_wizards,
-    fencing_advice,
-    fencing_parts,
-    first_steps,
-    place_fencing,
-    place_wizard,
-    wizard_parts,
-    wizard_values,
-)
 from console.privileged.messages import FENCING
 from console.web.draft_route_helpers import PLACE, DraftContext, reasons, submission_of
 from console.web.request_bodies import form_of
@@ -35,6 +23,18 @@ from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parsed_objects import AgentSpec
 from manage.fencing.devices.fence_agent_detection import suggest_agents
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.drafts.draft import Draft
+from manage.frontend.drafts.form_fields import FieldGroup
+from manage.frontend.drafts.wizards import (
+    all_wizards,
+    fencing_advice,
+    fencing_parts,
+    first_steps,
+    place_fencing,
+    place_wizard,
+    wizard_parts,
+    wizard_values,
+)
 from manage.health.findings.fencing_limits import SetupAdvice
 from manage.resources.agents.metadata import AgentMetadata, agent_types
 from manage.resources.secrets.new_secrets import extract_secrets

@@ -20,10 +20,10 @@ from ipc.access.secret_masking import MASK
 from ipc.files.permissions import make_directory, private
 from ipc.tool_error import Failure
 from manage.common.atomic_files import write_atomically
+from manage.common.secrets_in_files import Masking
 from manage.common.secrets_in_lines import masked_recipients
 from manage.common.temporary_directory import WorkingDirectory, abandoned
 from manage.common.text_files import is_xml
-from manage.support_report.secret_masking import Masking
 
 _TEXT, _DIGEST = "crm-edit.crm", "before"
 

@@ -20,14 +20,13 @@ if TYPE_CHECKING:
     from crmd import client
     from crmsh.levels.configuration import change_review
     from crmsh.shell import external_programs
-    from manage.common import secrets_in_lines
-    from manage.support_report import secret_masking
+    from manage.common import secrets_in_files, secrets_in_lines
 else:
     change_review = on_demand("crmsh.levels.configuration.change_review")
     client = on_demand("crmd.client")
     external_programs = on_demand("crmsh.shell.external_programs")
     secrets_in_lines = on_demand("manage.common.secrets_in_lines")
-    secret_masking = on_demand("manage.support_report.secret_masking")
+    secrets_in_files = on_demand("manage.common.secrets_in_files")
 
 
 class PromptLoop:
@@ -138,5 +137,5 @@ class PromptLoop:
 def has_secret(line: str, patterns: tuple[str, ...] = ()) -> bool:
     """Return whether a line sets a password, another secret, or a parameter that matches `patterns`."""
     words = line.split()
-    masked = secret_masking.Masking(patterns, keeps_urls=True).text(secrets_in_lines.masked_recipients(line))
+    masked = secrets_in_files.Masking(patterns, keeps_urls=True).text(secrets_in_lines.masked_recipients(line))
     return masked != line or ("set" in words and any(map(is_secret, words)))

@@ -1,5 +1,6 @@
-"""The code that the web console and the full-screen `crm_mon` share.
+"""The logic behind the web console, the REST API and the full-screen `crm_mon`.
 
+- `drafts`, `history`, `what_if`: configuration editing, the cluster's history, and simulation.
 - `view_models`: the plain values from which screens, pages and JSON responses are built.
 - `actions`: the preview, confirmation and execution of a user's action.
 - `cluster_snapshot`: a snapshot of the cluster, with its status, findings and placement explanations.

@@ -26,6 +26,7 @@ from ipc.tool_error import Failure
 from ipc.version import VERSION
 from manage.cib_backend import Backend, BackendError
 from manage.common.compression import packed, read_at_most
+from manage.common.secrets_in_files import Masking
 from manage.configuration.editing.text_diff import configuration_text
 from manage.stack.corosync import local_corosync, log_reading
 from manage.state.history.log_entry import TimestampParser
@@ -35,7 +36,6 @@ from manage.state.history.log_locations import INCIDENTS, INPUTS, LOG_NAMES, VER
 from manage.state.history.scheduler_inputs import saved_inputs
 from manage.support_report import agent_traces
 from manage.support_report.report_options import ReportRequest
-from manage.support_report.secret_masking import Masking
 from pengine.local_timezone import process_zone
 
 SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")

@@ -19,6 +19,7 @@ from ipc.exit_codes import NO_PERMISSION
 from ipc.log.record import Note, render
 from lab.simulator.nodes.machine import SimulatedMachine
 from lab.simulator.scenario import primitive
+from manage.common.secrets_in_files import Masking
 from manage.state.history.log_entry import read_entry
 from manage.state.history.log_files import entries_between
 from manage.state.history.log_filters import is_event, tags_of
@@ -27,7 +28,6 @@ from manage.state.history.timeline_builder import build_timeline
 from manage.state.history.transitions import runs_in
 from manage.support_report.crmsh_format import adapt
 from manage.support_report.log_analysis import LogAnalysis
-from manage.support_report.secret_masking import Masking
 from tests.drivers.simulator.runner import run_seed
 from tests.simulation.remote_stage import cluster, location
 

@@ -98,10 +98,10 @@ def xpath(data, scratch):
 def marks(data, scratch):
     """What daemons note in attributes, which people can write as well; and a step of "What if"."""
     from cib.values import other_manager_attribute
-    from console.what_if import injected_events
     from crmd.recorded import left_running
     from crmd.recorded.transition_actions import TransitionKey
     from ipc.tool_error import Failure
+    from manage.frontend.what_if import injected_events
 
     said = text(data)
     for kind in (left_running, other_manager_attribute):

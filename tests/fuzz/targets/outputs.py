@@ -32,8 +32,8 @@ def agent_output(data, scratch):
 @target()
 def log(data, scratch):
     """Read from a file, told as a timeline, and masked for a report."""
+    from manage.common.secrets_in_files import Masking
     from manage.state.history import log_files, log_filters, timeline, timeline_builder
-    from manage.support_report.secret_masking import Masking
 
     (scratch / "ha-log").write_bytes(data)
     entries = list(log_files.entries_between(scratch / "ha-log", "n1", 1, 2**40, UTC))

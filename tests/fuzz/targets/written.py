@@ -19,7 +19,7 @@ def ha_cf_change(data, scratch):
     """A good file stays good when a node comes and goes, and says what was asked for."""
     from heartbeat.config import ha_cf_editing as editing
     from heartbeat.config.ha_cf import parse_ha_cf
-    from manage.support_report.secret_masking import Masking
+    from manage.common.secrets_in_files import Masking
 
     def read(changed):
         result = parse_ha_cf(changed.encode(errors="surrogateescape"), scratch / "ha.cf", "n1")
@@ -87,9 +87,9 @@ def corosync_conf(data, scratch):
     from heartbeat.corosync.quorum_settings import read_quorum
     from ipc.tool_error import Failure
     from manage.backups import corosync_files
+    from manage.common.secrets_in_files import Masking
     from manage.importers.pacemaker_and_heartbeat.corosync_conf import read_corosync_conf
     from manage.stack.corosync import node_list
-    from manage.support_report.secret_masking import Masking
 
     said = conf.decoded(data)
     Masking().corosync_conf(said)

@@ -257,7 +257,7 @@ def apply(window: Window) -> None:
     window.wait_for("Done: Apply the draft of three")
 
 
-@pytest.mark.long(seconds=16, watches=("console/drafts/",))
+@pytest.mark.long(seconds=16, watches=("manage/frontend/drafts/",))
 def test_two_users_resolve_conflicting_drafts(house: House, browser: Chromium) -> None:
     alice, bob = visit(browser), visit(browser, "bob")
 

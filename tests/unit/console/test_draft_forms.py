@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import to_canonical
-from console.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
-from console.drafts.forms import parse_element
 from manage.configuration.editing.load_objects import replace_objects
 from manage.configuration.editing.show import select, text_of
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parse import parse_line
 from manage.configuration.language.parsed_objects import AgentSpec
+from manage.frontend.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
+from manage.frontend.drafts.forms import parse_element
 from manage.resources.agents.metadata import read_metadata
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -9,7 +9,7 @@ from xml.sax.saxutils import quoteattr
 
 import pytest
 
-from console.drafts.store import OF_EACH_MAX
+from manage.frontend.drafts.store import OF_EACH_MAX
 from tests.unit.console.clusters import HOSTILE_TEXT, SECRET, WELL
 from tests.unit.console.drafting import HERE, Editor
 from tests.unit.crmsh.shell import run

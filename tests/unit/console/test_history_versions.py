@@ -159,7 +159,7 @@ def test_undo_requires_viewing_the_version_first(alpha: Node) -> None:
 
 
 def test_large_versions_are_evicted_from_the_undo_cache(alpha: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.history.rollback.KEPT_CHARACTERS_MAX", 1)
+    monkeypatch.setattr("manage.frontend.history.rollback.KEPT_CHARACTERS_MAX", 1)
     for version in ("0.2", "0.3"):
         alpha.get(f"/history/versions/{version}")
     found = [alpha.get(f"/act?action=version.take-back&name={version}").status_code for version in ("0.2", "0.3")]
@@ -212,7 +212,7 @@ def test_the_time_line_names_a_change_by_its_version(alpha: Node) -> None:
 
 
 def test_a_large_configuration_is_compared_a_part_at_a_time(alpha: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.history.configuration_versions.READ_BYTES_MAX", 1)
+    monkeypatch.setattr("manage.frontend.history.configuration_versions.READ_BYTES_MAX", 1)
     titles = [
         re.findall(r'href="/history/versions/0\.\d"><bdi>([^<]*)<', alpha.get("/history/versions").text) for _ in "12"
     ]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from console.drafts import seen_versions
+from manage.frontend.drafts import seen_versions
 from tests.unit.console.clusters import WELL
 from tests.unit.console.drafting import Editor
 from tests.unit.console.test_draft_api import Program

@@ -8,13 +8,13 @@ from collections.abc import Callable
 import pytest
 
 from cib.catalogue.option_definition import Setting
-from console.drafts.form_fields import field_of
 from ipc.access.secret_masking import MASK, PATTERNS, shown, with_secrets_of
+from manage.common.secrets_in_files import Masking
 from manage.configuration.editing.as_json import json_of
 from manage.configuration.editing.show import text_of, xml_of
 from manage.configuration.editing.text_diff import configuration_text
 from manage.configuration.editing.working_copy import WorkingCopy
-from manage.support_report.secret_masking import Masking
+from manage.frontend.drafts.form_fields import field_of
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

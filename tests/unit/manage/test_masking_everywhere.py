@@ -16,19 +16,19 @@ from cib.document import Document
 from cib.requests import Request
 from cib.schema import validate
 from cib.tree.xml import make_comment, parse_xml, serialise, to_canonical, without_status
-from console.drafts.text_editing import xml_of_object
 from crmd.serving.cib_secret_masking import MaskedCib
 from crmsh.shell.editor_temp_files import save_masked
 from crmsh.shell.prompt_loop import has_secret
 from ipc.access.secret_masking import MASK, PATTERNS, masked_text, shown
 from ipc.log.record import Note
+from manage.common.secrets_in_files import Masking
 from manage.configuration.editing.as_json import json_of
 from manage.configuration.editing.saved_changes import ChangeStore
 from manage.configuration.editing.show import text_of, xml_of
 from manage.configuration.editing.text_diff import exact_differences
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.versions.undo import changed_secrets, with_current_secrets
-from manage.support_report.secret_masking import Masking
+from manage.frontend.drafts.text_editing import xml_of_object
 from tests.unit.crmsh.past import BEGAN, PastNode
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

@@ -12,8 +12,8 @@ from crmsh.levels.framework.dispatch import run_line
 from crmsh.levels.root import LEVEL
 from heartbeat.corosync import config_files
 from manage.cib_backend import LiveBackend
+from manage.common.secrets_in_files import Masking
 from manage.stack.corosync.node_list import new_conf
-from manage.support_report.secret_masking import Masking
 
 CONF = new_conf("shop", os.uname().nodename, ["127.0.0.1"]).replace("aes256", "none").replace("sha256", "none")
 DEBIANS = next((path for path in map(Path, ("/usr/sbin/crm.distrib", "/usr/sbin/crm")) if path.is_file()), None)

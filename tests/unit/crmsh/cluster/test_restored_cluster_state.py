@@ -8,14 +8,14 @@ from types import SimpleNamespace
 import pytest
 
 from cib.tree.xml import parse_xml
-from console.history.configuration_versions import Version
-from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, RollbackActions
 from crmsh.levels.configuration import configure_undo
 from manage.cib_backend import FileBackend
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.versions.recorded_changes import RecordedChange
 from manage.configuration.versions.undo import NothingToUndo, undo_change
 from manage.frontend.actions.catalogue import Order
+from manage.frontend.history.configuration_versions import Version
+from manage.frontend.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, RollbackActions
 from tests.unit.crmsh.configuration.test_apply import CLUSTER, DRBD, DRBD_FENCE
 from tests.unit.crmsh.shell import run
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from console.drafts.text_editing import replace_from_text
 from crmsh.tools import crm_resource, crm_verify
 from manage.cib_backend import FileBackend
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parse import parse_line
+from manage.frontend.drafts.text_editing import replace_from_text
 from manage.health.runner import examine
 from manage.state.command_outcomes.predicted_actions import plan_of
 from tests.pacemaker import PEER, needs_peer

@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from console.drafts.wizards import place_wizard, wizard_parts
 from crmsh.levels.configuration import wizards
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from lab.simulator.scenario import Scenario
 from manage.configuration.change.edit_configuration import read_copy
 from manage.configuration.editing.working_copy import WorkingCopy
+from manage.frontend.drafts.wizards import place_wizard, wizard_parts
 from manage.procedures.procedure import ProcedureError
 from manage.state.status.queries import active_nodes
 from manage.wizards import drbd_setup, preflight

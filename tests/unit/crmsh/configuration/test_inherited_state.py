@@ -4,11 +4,11 @@ import re
 
 import pytest
 
-from console.drafts.delete_and_revert import remove
 from crmsh.tools import crm_resource
 from manage.configuration.editing.load_objects import replace_objects
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parse import parse_line
+from manage.frontend.drafts.delete_and_revert import remove
 from tests.unit.crmsh.configuration.test_constraint_retargeting import CLUSTER, configure
 from tests.unit.crmsh.destinations import destinations_of
 from tests.unit.crmsh.shell import run

@@ -11,9 +11,6 @@ import pytest
 from cib.access.masking import without_secrets
 from cib.requests import Request
 from cib.tree.xml import parse_xml, to_text
-from console.drafts.agent_metadata import KnownAgents
-from console.drafts.problems import problems_of
-from console.drafts.text_editing import replace_from_text, whole_text
 from ipc.tool_error import Failure
 from manage.cib_backend import FileBackend
 from manage.configuration.change.raw_requests import apply_requests
@@ -22,6 +19,9 @@ from manage.configuration.checks.precommit_checks import CheckPolicy
 from manage.configuration.editing.load_files import parse_text
 from manage.configuration.editing.load_objects import load_objects
 from manage.configuration.editing.working_copy import WorkingCopy
+from manage.frontend.drafts.agent_metadata import KnownAgents
+from manage.frontend.drafts.problems import problems_of
+from manage.frontend.drafts.text_editing import replace_from_text, whole_text
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

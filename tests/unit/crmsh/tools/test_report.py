@@ -17,13 +17,13 @@ from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_d
 from crmsh.shell.report_arguments import read_request
 from ipc.log.record import Note
 from ipc.tool_error import Failure
+from manage.common.secrets_in_files import Masking
 from manage.stack.corosync import log_reading
 from manage.state.history.log_entry import LogEntry
 from manage.state.history.log_locations import unpack
 from manage.state.history.scheduler_inputs import saved_input
 from manage.state.history.scheduler_replay import SchedulerReplay
 from manage.support_report.log_analysis import LogAnalysis
-from manage.support_report.secret_masking import Masking
 from pengine.local_timezone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES

@@ -4,8 +4,6 @@ from datetime import UTC
 
 import pytest
 
-from console.what_if.injected_events import LOST, Supposition
-from console.what_if.scenario_simulation import simulate_scenario
 from crmsh.levels.fencing import cluster_fence_test, fencing_wizard
 from manage.drill import fencing_reset
 from manage.drill.forecast_inputs import Evidence
@@ -13,6 +11,8 @@ from manage.drill.quorum import Votes
 from manage.fencing.devices.fence_device_checks import FencingTest
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.what_if.injected_events import LOST, Supposition
+from manage.frontend.what_if.scenario_simulation import simulate_scenario
 from manage.health import assessment, checks_on_nodes
 from manage.health.failover_readiness.node_facts import NodeFacts
 from manage.health.node_checks.node_inspection import Inspection

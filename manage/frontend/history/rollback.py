@@ -9,7 +9,6 @@ from msgspec import Struct
 
 from cib.access.masking import find_masks
 from cib.tree.xml import parse_xml
-from console.history.configuration_versions import Version
 from ipc import exit_codes
 from ipc.change_intent import Intent
 from ipc.tool_error import Failure
@@ -25,6 +24,7 @@ from manage.configuration.versions.undo import (
     with_current_secrets,
 )
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
+from manage.frontend.history.configuration_versions import Version
 
 UNDO_VERSION, ROLL_BACK = "version.take-back", "version.go-back"
 """The undo and rollback actions. Their target is a version number."""

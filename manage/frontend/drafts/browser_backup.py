@@ -8,14 +8,14 @@ from msgspec import Struct
 
 from cib.access.masking import Place, find_secrets
 from cib.tree.xml import Element
-from console.drafts.draft import Draft, copy_of, rejecting_invalid_characters
-from console.drafts.store import Drafts
-from console.drafts.text_editing import lines_of, replace_from_text
 from ipc.tool_error import Failure
 from manage.configuration.editing.masked_secrets import owner_of
 from manage.configuration.editing.object_sort_order import as_loaded
 from manage.configuration.editing.sections import configuration_in
 from manage.configuration.editing.working_copy import WorkingCopy
+from manage.frontend.drafts.draft import Draft, copy_of, rejecting_invalid_characters
+from manage.frontend.drafts.store import Drafts
+from manage.frontend.drafts.text_editing import lines_of, replace_from_text
 
 
 class BrowserCopy(Struct, frozen=True):

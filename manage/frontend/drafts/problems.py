@@ -6,12 +6,12 @@ from msgspec import Struct
 
 from cib.tree.xml import children, descendants
 from cib.values.validation_reports import Report
-from console.drafts.draft import DraftedConfiguration
-from console.drafts.forms import agent_of, parse_element
 from manage.configuration.change.review import Review
 from manage.configuration.editing.sections import RESOURCES, object_id
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parsed_objects import AgentSpec
+from manage.frontend.drafts.draft import DraftedConfiguration
+from manage.frontend.drafts.forms import agent_of, parse_element
 
 
 class DraftProblem(Struct, frozen=True):

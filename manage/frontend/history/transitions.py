@@ -8,14 +8,14 @@ from msgspec import Struct
 
 from cib.disk.archived_versions import HEAD_BYTES, head_of
 from cib.values.version import ConfigurationVersion
-from console.history.cache import FileCache
-from console.history.node_history_files import Missing, NodeArchive
-from console.history.past_cluster_states import snapshot_of
-from console.history.timeline import TimelineFilter, merge_timelines, node_timeline
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.compression import plain_name
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.frontend.history.cache import FileCache
+from manage.frontend.history.node_history_files import Missing, NodeArchive
+from manage.frontend.history.past_cluster_states import snapshot_of
+from manage.frontend.history.timeline import TimelineFilter, merge_timelines, node_timeline
 from manage.state.history.cib_versions import changes_between, configuration_in, read_document
 from manage.state.history.log_file_handle import StoredFile
 from manage.state.history.timeline import Happening, Kind

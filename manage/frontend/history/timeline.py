@@ -10,19 +10,19 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from cib.values.version import ConfigurationVersion
-from console.history.cache import FileCache
-from console.history.configuration_versions import Version, all_versions, versions_of
-from console.history.node_history_files import Missing, NodeArchive
-from console.history.node_log import read_entries
-from console.history.past_cluster_states import plan_summary
 from ipc.tool_error import Failure
 from manage.common.compression import plain_name
+from manage.common.secrets_in_files import Masking
+from manage.frontend.history.cache import FileCache
+from manage.frontend.history.configuration_versions import Version, all_versions, versions_of
+from manage.frontend.history.node_history_files import Missing, NodeArchive
+from manage.frontend.history.node_log import read_entries
+from manage.frontend.history.past_cluster_states import plan_summary
 from manage.state.history.log_entry import LogEntry
 from manage.state.history.newest_log_entries import Window, entries_after
 from manage.state.history.timeline import Happening, Kind
 from manage.state.history.timeline import merge_timelines as joined
 from manage.state.history.timeline_builder import build_timeline
-from manage.support_report.secret_masking import Masking
 
 AFTER_S = 600.0
 """How far past the time range the log is searched for the end of a transition."""

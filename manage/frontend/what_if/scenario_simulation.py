@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from console.what_if.injected_events import LOST, STEPS_MAX, Supposition, inject_event
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.drill.failover_forecast import abbreviated_list
 from manage.frontend.cluster_snapshot import Snapshot
+from manage.frontend.what_if.injected_events import LOST, STEPS_MAX, Supposition, inject_event
 from manage.health.findings.health_finding import RISK, WELL, WRONG
 from manage.state.simulation.editable_status import StatusCopy
 from manage.state.simulation.placement_explanation import text_lines

@@ -6,9 +6,9 @@ from heapq import merge
 
 from msgspec.structs import replace
 
-from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
 from ipc.tool_error import Failure
+from manage.frontend.history.node_history_files import Missing, NodeArchive
 from manage.state.history.newest_log_entries import WINDOW_BYTES, Window, read_window
 
 

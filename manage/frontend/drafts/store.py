@@ -7,8 +7,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from console.drafts.agent_metadata import KnownAgents
-from console.drafts.draft import Draft, DraftStage, Submission, copy_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.cib_backend import Backend
@@ -18,6 +16,8 @@ from manage.configuration.editing.merge_documents import Conflict
 from manage.frontend.actions.approval import Approval
 from manage.frontend.actions.catalogue import ActionDefinition, Order, ProgressCallback
 from manage.frontend.actions.job_dialogue import JobDialogue
+from manage.frontend.drafts.agent_metadata import KnownAgents
+from manage.frontend.drafts.draft import Draft, DraftStage, Submission, copy_of
 
 APPLY = "draft.apply"
 """The action that applies a draft. Its target, `DRAFT.STAGE`, identifies the stage that was previewed."""

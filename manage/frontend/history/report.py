@@ -9,15 +9,15 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 
-from console.history.node_history_files import Missing, NodeArchive
-from console.history.node_log import read_entries
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.compression import packed
+from manage.common.secrets_in_files import Masking
+from manage.frontend.history.node_history_files import Missing, NodeArchive
+from manage.frontend.history.node_log import read_entries
 from manage.state.history.cib_versions import read_document
 from manage.state.history.log_file_handle import StoredFile
 from manage.state.history.log_locations import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
-from manage.support_report.secret_masking import Masking
 
 LOG_BYTES_MAX = 8 << 20
 """The log size limit per node. The newest entries are kept."""

@@ -10,18 +10,6 @@ from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
 from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import Element
-from console.drafts.constraint_forms import constraint_parts, filled_constraint, is_simple
-from console.drafts.form_fields import (
-    NEW,
-    Field,
-    FieldGroup,
-    custom_rows,
-    given_values,
-    set_part,
-    setting_problem,
-    with_values,
-)
-from console.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
 from ipc.access.secret_masking import shown
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parsed_objects import (
@@ -38,6 +26,18 @@ from manage.configuration.language.parsed_objects import (
 )
 from manage.configuration.language.xml_conversion import read
 from manage.configuration.language.xml_reading import NotExpressible
+from manage.frontend.drafts.constraint_forms import constraint_parts, filled_constraint, is_simple
+from manage.frontend.drafts.form_fields import (
+    NEW,
+    Field,
+    FieldGroup,
+    custom_rows,
+    given_values,
+    set_part,
+    setting_problem,
+    with_values,
+)
+from manage.frontend.drafts.resource_forms import container_parts, filled_container, filled_primitive, primitive_parts
 from manage.resources.agents.metadata import AgentMetadata
 
 MetadataLookup = Callable[[AgentSpec], AgentMetadata | None]

@@ -10,8 +10,6 @@ from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.option_definition import Setting
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
 from cib.values.scalars import interval_ms_or
-from console.drafts.agent_metadata import settings_of
-from console.drafts.form_fields import Field, FieldGroup, field_of, given_values, set_part, with_values
 from ipc.agent_classes import WITH_PARAMETERS
 from manage.configuration.checks.agents_check import CLUSTER_SUPPLIED_PARAMETERS
 from manage.configuration.language.parsed_objects import (
@@ -22,6 +20,8 @@ from manage.configuration.language.parsed_objects import (
     Operations,
     Primitive,
 )
+from manage.frontend.drafts.agent_metadata import settings_of
+from manage.frontend.drafts.form_fields import Field, FieldGroup, field_of, given_values, set_part, with_values
 from manage.resources.agents.metadata import AgentMetadata
 
 _OPERATION = {setting.name: setting for setting in OPERATION_ATTRIBUTES}

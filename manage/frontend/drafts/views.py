@@ -7,15 +7,15 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 
 from cib.tree.xml import Element
-from console.drafts.draft import Draft, DraftedConfiguration
-from console.drafts.problems import DraftProblem
-from console.drafts.text_editing import with_members
 from ipc.access.secret_masking import PATTERNS
 from manage.configuration.editing.merge_documents import MergeConflict
 from manage.configuration.editing.sections import kind_of, object_id
 from manage.configuration.editing.show import text_of
 from manage.configuration.editing.text_diff import differences
 from manage.configuration.editing.working_copy import WorkingCopy
+from manage.frontend.drafts.draft import Draft, DraftedConfiguration
+from manage.frontend.drafts.problems import DraftProblem
+from manage.frontend.drafts.text_editing import with_members
 
 _CONTEXT = 20
 """The number of context lines in a diff, enough to show almost any object in full."""

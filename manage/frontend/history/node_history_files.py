@@ -23,6 +23,7 @@ from cib.store import RECORD
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.error_conversion import file_errors_as_failure
+from manage.frontend.health_assessment import Assessment
 from manage.state.history.cib_versions import read_document
 from manage.state.history.log_file_handle import StoredFile, stored_file_at
 from manage.state.history.log_files import with_rotated
@@ -51,6 +52,8 @@ class NodeArchive(Struct, frozen=True):
     """The CIB files from which the configuration history is derived."""
     masked: bool
     """Whether secrets are masked in all files."""
+    assessment: Assessment
+    """The health checks for past states."""
     console: tuple[StoredFile, ...] = ()
     """The console's journal, which records actions and rejected logins."""
     history: tuple[ChainEntry, ...] = ()
@@ -74,9 +77,9 @@ class _Listed(Struct):
     changed_at: int
 
 
-def report_archives(source: HistorySource) -> list[NodeArchive]:
+def report_archives(source: HistorySource, assessment: Assessment) -> list[NodeArchive]:
     """Return the history files of each node in a `crm report` archive. Raises Failure."""
-    return [_of_report(node) for node in source.nodes]
+    return [_of_report(node, assessment) for node in source.nodes]
 
 
 def end_of(shelves: Iterable[NodeArchive]) -> float:
@@ -89,7 +92,7 @@ def end_of(shelves: Iterable[NodeArchive]) -> float:
     return found
 
 
-def _of_report(node: NodeLogs) -> NodeArchive:
+def _of_report(node: NodeLogs, assessment: Assessment) -> NodeArchive:
     with file_errors_as_failure(exit_codes.NO_INPUT, "cannot read"):
         logs = [stored_file_at(path) for path in with_rotated(node.log)] if node.log is not None else []
         inputs = [stored_file_at(path) for path in _files(node.inputs)]
@@ -98,7 +101,7 @@ def _of_report(node: NodeLogs) -> NodeArchive:
     inputs = _by_age(_dated(each) for each in inputs if NAME_OF_INPUT.fullmatch(each.name))
     # Without CIB archives, derive the configuration history from the scheduler inputs.
     versions = _by_number(archives) or [*newest, *inputs]
-    return NodeArchive(node.name, node.zone, _by_age(logs), inputs, versions, masked=True)
+    return NodeArchive(node.name, node.zone, _by_age(logs), inputs, versions, masked=True, assessment=assessment)
 
 
 def _dated(file: StoredFile) -> StoredFile:
@@ -114,7 +117,7 @@ def _files(directory: Path) -> list[Path]:
     return [path for path in directory.iterdir() if path.is_file()] if directory.is_dir() else []
 
 
-async def own_archive(node: str, read: Read) -> NodeArchive:
+async def own_archive(node: str, read: Read, assessment: Assessment) -> NodeArchive:
     """Return this node's history files, such as archived CIBs and scheduler inputs.
 
     The console's root process checks that the user may read them. Raises Failure.
@@ -123,7 +126,9 @@ async def own_archive(node: str, read: Read) -> NodeArchive:
     own = StoredFile("journal", 0, time.time(), _opener(read, "console", "journal"))
     versions = _by_number(each for each in archives if each.name != RECORD)
     history = await _history(read) if len(versions) < len(archives) else ()
-    return NodeArchive(node, process_zone(), _by_age(logs), _by_age(inputs), versions, False, (own,), history)
+    return NodeArchive(
+        node, process_zone(), _by_age(logs), _by_age(inputs), versions, False, assessment, (own,), history
+    )
 
 
 async def _history(read: Read) -> tuple[ChainEntry, ...]:

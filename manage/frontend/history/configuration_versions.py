@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.values.version import ConfigurationVersion, has_gap
-from console.history.cache import FileCache, stamp
-from console.history.node_history_files import Missing, NodeArchive
 from ipc import exit_codes
 from ipc.change_intent import Intent, common_intent
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.frontend.history.cache import FileCache, stamp
+from manage.frontend.history.node_history_files import Missing, NodeArchive
 from manage.state.history.cib_versions import (
     ArchivedVersion,
     archived_versions_in,

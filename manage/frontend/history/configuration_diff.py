@@ -10,17 +10,6 @@ from msgspec.structs import replace
 from cib.access.masking import without_secrets
 from cib.replication.version_history import ChainEntry
 from cib.tree.xml import parse_xml, to_line
-from console.history.cache import FileCache
-from console.history.configuration_versions import (
-    Version,
-    archived_versions,
-    configuration,
-    describe_version,
-    find,
-    place_in_history,
-)
-from console.history.node_history_files import Missing, NodeArchive
-from console.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.configuration.editing.text_diff import configuration_differences
@@ -28,6 +17,17 @@ from manage.configuration.versions.archived_versions import is_version
 from manage.configuration.versions.recorded_changes import change_at, commits_of_change
 from manage.configuration.versions.undo import changed_secrets
 from manage.frontend.actions.catalogue import Order
+from manage.frontend.history.cache import FileCache
+from manage.frontend.history.configuration_versions import (
+    Version,
+    archived_versions,
+    configuration,
+    describe_version,
+    find,
+    place_in_history,
+)
+from manage.frontend.history.node_history_files import Missing, NodeArchive
+from manage.frontend.history.rollback import ROLL_BACK, UNDO_VERSION, Documents, InTheWay, clashes
 from manage.state.history.log_file_handle import StoredFile
 
 _WHOLE = 1_000_000

@@ -5,13 +5,12 @@ from __future__ import annotations
 from cib.disk.archived_versions import HEAD_BYTES
 from cib.document import Document
 from cib.errors import CibError
-from console.history.cache import FileCache, stamp
-from console.history.node_history_files import NodeArchive
 from ipc.tool_error import Failure
 from manage.common.compression import plain_name
 from manage.frontend.cib_source import LoadedCib
 from manage.frontend.cluster_snapshot import Snapshot
-from manage.health import assessment
+from manage.frontend.history.cache import FileCache, stamp
+from manage.frontend.history.node_history_files import NodeArchive
 from manage.state.history.cib_versions import read_document
 from manage.state.history.log_file_handle import StoredFile
 from manage.state.history.scheduler_inputs import execution_time
@@ -39,7 +38,7 @@ def _load_snapshot(archive: NodeArchive, file: StoredFile) -> Snapshot:
             archive.zone,
             archive.masked, read_only=READ_ONLY,
         ),
-        assessment,
+        archive.assessment,
     )  # fmt: skip
 
 

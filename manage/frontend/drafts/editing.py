@@ -10,21 +10,6 @@ from msgspec.structs import replace
 
 from cib.tree.xml import Element
 from cib.values.scalars import is_name
-from console.drafts.agent_metadata import agent_named
-from console.drafts.constraint_forms import constraint_parts
-from console.drafts.delete_and_revert import remove
-from console.drafts.form_fields import Field, FieldGroup
-from console.drafts.forms import MetadataLookup, filled, form_of, parse_element
-from console.drafts.resource_forms import free_name
-from console.drafts.text_editing import (
-    add_lines,
-    lines_of,
-    object_of,
-    replace_from_text,
-    replace_from_xml,
-    whole_text,
-    xml_of_object,
-)
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError, did_you_mean
@@ -44,6 +29,21 @@ from manage.configuration.language.parsed_objects import (
     RawXml,
 )
 from manage.configuration.language.xml_conversion import write
+from manage.frontend.drafts.agent_metadata import agent_named
+from manage.frontend.drafts.constraint_forms import constraint_parts
+from manage.frontend.drafts.delete_and_revert import remove
+from manage.frontend.drafts.form_fields import Field, FieldGroup
+from manage.frontend.drafts.forms import MetadataLookup, filled, form_of, parse_element
+from manage.frontend.drafts.resource_forms import free_name
+from manage.frontend.drafts.text_editing import (
+    add_lines,
+    lines_of,
+    object_of,
+    replace_from_text,
+    replace_from_xml,
+    whole_text,
+    xml_of_object,
+)
 
 SETS = ("property", "rsc_defaults", "op_defaults")
 NEW_KINDS = ("primitive", "group", "clone", "location", "colocation", "order", *SETS, "text", "all")

@@ -10,7 +10,6 @@ from msgspec import Struct
 from cib.catalogue.option_definition import Setting
 from cib.configuration import cluster_options, fenceable_nodes
 from cib.tree.xml import descendants
-from console.drafts.form_fields import Field, FieldGroup, field_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
@@ -24,6 +23,7 @@ from manage.fencing.devices.fence_device_setup import (
     plan_devices,
     require_separate_bmcs,
 )
+from manage.frontend.drafts.form_fields import Field, FieldGroup, field_of
 from manage.health.findings.fencing_limits import SetupAdvice, setup_advice
 from manage.resources.agents.metadata import AgentMetadata
 from manage.resources.secrets.new_secrets import extract_secrets

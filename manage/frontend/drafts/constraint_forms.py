@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from cib.catalogue.option_definition import Setting
-from console.drafts.form_fields import Field, FieldGroup, field_of
 from manage.configuration.language.constraint_parsing import KINDS
 from manage.configuration.language.parse import parse_line
 from manage.configuration.language.parsed_objects import Colocation, ConfigurationObject, Location, Order
 from manage.configuration.language.word_splitting import quote
 from manage.configuration.language.xml_conversion import write
+from manage.frontend.drafts.form_fields import Field, FieldGroup, field_of
 
 Constraint = Location | Colocation | Order
 _SCORE = Setting(

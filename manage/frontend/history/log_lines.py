@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from console.history.node_history_files import Missing, NodeArchive
-from console.history.node_log import read_entries
+from manage.common.secrets_in_files import Masking
+from manage.frontend.history.node_history_files import Missing, NodeArchive
+from manage.frontend.history.node_log import read_entries
 from manage.state.history.log_filters import is_notable
-from manage.support_report.secret_masking import Masking
 
 LINES_MAX = 1000
 
