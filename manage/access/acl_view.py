@@ -52,10 +52,10 @@ class _View:
         rights = NOTHING
         for above in reversed(list(element.iterancestors())):
             rights = self._access.rights(above, rights)
-        declared = self._declarations(element, rights) if self._form == "namespace" else ""
-        yield from self._element(element, rights, "", 0, declared)
+        declared = self._namespace_declarations(element, rights) if self._form == "namespace" else ""
+        yield from self._element_lines(element, rights, "", 0, declared)
 
-    def _declarations(self, element: Element, inherited: Rights) -> str:
+    def _namespace_declarations(self, element: Element, inherited: Rights) -> str:
         """Return the declarations of all namespaces that are used in an element."""
         used = set(self._access_levels(element, inherited, ""))
         return "".join(f' xmlns:{_PREFIX}{word}="{_NAMESPACE}{word}"' for word in _LABELS if word in used)
@@ -68,7 +68,9 @@ class _View:
         for child in element.iterchildren("*") if self._children else ():
             yield from self._access_levels(child, rights, word)
 
-    def _element(self, element: Element, inherited: Rights, around: str, depth: int, declared: str) -> Iterator[str]:
+    def _element_lines(
+        self, element: Element, inherited: Rights, around: str, depth: int, declared: str
+    ) -> Iterator[str]:
         pad = "  " * depth
         if is_comment(element):
             yield pad + serialise(element).decode()
@@ -91,7 +93,7 @@ class _View:
             return
         yield f"{head}>"
         for child in below:
-            yield from self._element(child, rights, word, depth + 1, "")
+            yield from self._element_lines(child, rights, word, depth + 1, "")
         yield f"{pad}{before}</{name}>{after}"
 
 

@@ -45,24 +45,26 @@ def make_ca(organisation: str) -> tuple[bytes, bytes]:
             x509.NameAttribute(NameOID.COMMON_NAME, f"CA made {datetime.now(UTC):%Y-%m-%d}"),
         ]
     )
-    usage = _usage(sign_certificates=True)
-    builder = _builder(name, name, key.public_key(), key.public_key())
+    usage = _key_usage(sign_certificates=True)
+    builder = _certificate_builder(name, name, key.public_key(), key.public_key())
     builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
     certificate = builder.add_extension(usage, critical=True).sign(key, hashes.SHA256())
-    return certificate.public_bytes(Encoding.PEM), _pem(key)
+    return certificate.public_bytes(Encoding.PEM), _private_key_pem(key)
 
 
-def issue(ca: bytes, ca_key: bytes, name: str, *, server: bool) -> bytes:
+def issue_internal_certificate(ca: bytes, ca_key: bytes, name: str, *, server: bool) -> bytes:
     """Return a new key and certificate as PEM, valid for either a server or a client. Raises `InvalidCertificate`."""
     purpose = ExtendedKeyUsageOID.SERVER_AUTH if server else ExtendedKeyUsageOID.CLIENT_AUTH
-    return _issue(ca, ca_key, name, purpose, VALID_DAYS, None)
+    return _issue_key_and_certificate(ca, ca_key, name, purpose, VALID_DAYS, None)
 
 
 def issue_for_browsers(ca: bytes, ca_key: bytes, names: Sequence[str]) -> bytes:
     """Return a new key and HTTPS certificate as PEM for the given host names and addresses. Raises
     `InvalidCertificate`.
     """
-    return _issue(ca, ca_key, names[0][:64], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _alternatives(names))
+    return _issue_key_and_certificate(
+        ca, ca_key, names[0][:64], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _subject_alternative_names(names)
+    )
 
 
 def names_and_expiry(pem: bytes) -> tuple[list[str], int]:
@@ -124,16 +126,16 @@ def names_in(pem: bytes, ca: bytes) -> list[str]:
     return [str(name.value) for name in names]
 
 
-def _alternatives(names: Sequence[str]) -> x509.SubjectAlternativeName:
-    return x509.SubjectAlternativeName([_general(name) for name in names])
+def _subject_alternative_names(names: Sequence[str]) -> x509.SubjectAlternativeName:
+    return x509.SubjectAlternativeName([_general_name(name) for name in names])
 
 
-def _general(name: str) -> x509.GeneralName:
+def _general_name(name: str) -> x509.GeneralName:
     address = parse_address(name)
     return x509.DNSName(name) if address is None else x509.IPAddress(address)
 
 
-def _issue(
+def _issue_key_and_certificate(
     ca: bytes,
     ca_key: bytes,
     name: str,
@@ -150,13 +152,13 @@ def _issue(
         raise InvalidCertificate("the private key does not match the certificate")
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
-    builder = _builder(subject, issuer.subject, key.public_key(), signer.public_key(), days)
+    builder = _certificate_builder(subject, issuer.subject, key.public_key(), signer.public_key(), days)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-    builder = builder.add_extension(_usage(sign_certificates=False), critical=True)
+    builder = builder.add_extension(_key_usage(sign_certificates=False), critical=True)
     if names is not None:
         builder = builder.add_extension(names, critical=False)
     certificate = builder.add_extension(x509.ExtendedKeyUsage([purpose]), critical=False).sign(signer, hashes.SHA256())
-    return _pem(key) + certificate.public_bytes(Encoding.PEM)
+    return _private_key_pem(key) + certificate.public_bytes(Encoding.PEM)
 
 
 def fingerprint(pem: bytes) -> str:
@@ -178,7 +180,7 @@ def _certificate_in(pem: bytes) -> bytes:
     return pem[begin:]
 
 
-def _builder(
+def _certificate_builder(
     subject: x509.Name,
     issuer: x509.Name,
     key: ec.EllipticCurvePublicKey,
@@ -199,7 +201,7 @@ def _builder(
     )
 
 
-def _usage(*, sign_certificates: bool) -> x509.KeyUsage:
+def _key_usage(*, sign_certificates: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=not sign_certificates,
         key_cert_sign=sign_certificates,
@@ -213,5 +215,5 @@ def _usage(*, sign_certificates: bool) -> x509.KeyUsage:
     )
 
 
-def _pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+def _private_key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

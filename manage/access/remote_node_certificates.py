@@ -9,7 +9,7 @@ from crmd.remote_access.remote_node_certificates import DIRECTORY, MACHINE, MEMB
 from ipc import exit_codes
 from ipc.files.permissions import confine, make_directory
 from ipc.tool_error import Failure
-from manage.access.certificates import InvalidCertificate, fingerprint, issue, make_ca
+from manage.access.certificates import InvalidCertificate, fingerprint, issue_internal_certificate, make_ca
 from manage.common.atomic_files import write_atomically
 from manage.common.error_conversion import file_errors_as_failure
 
@@ -35,13 +35,13 @@ def provide_authority(config: Path) -> None:
         ca, key = make_ca(_ORGANISATION)
         write_atomically(directory / CA_KEY, key, 0o600)
         write_atomically(directory / CA, ca, 0o644)
-    write_atomically(directory / MEMBER, _signed(directory, "member", server=False), 0o600)
+    write_atomically(directory / MEMBER, _issue_from_ca_files(directory, "member", server=False), 0o600)
 
 
 def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
     """Issue a certificate for a remote node. Return its files by name and its fingerprint. Raises Failure."""
     directory = config / DIRECTORY
-    own = _signed(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
+    own = _issue_from_ca_files(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
     newest, end, _ = read_file(directory / CA).partition(_END)
     return {CA: newest + end, MACHINE: own}, fingerprint(own)
 
@@ -53,13 +53,13 @@ def create_replacement_ca(config: Path) -> tuple[str, dict[str, bytes]]:
     certificates. Raises Failure.
     """
     ca, key = make_ca(_ORGANISATION)
-    member = issue(ca, key, "member", server=False)
+    member = issue_internal_certificate(ca, key, "member", server=False)
     return ca.decode(), {CA_KEY: key, CA: ca + read_file(config / DIRECTORY / CA), MEMBER: member}
 
 
-def _signed(directory: Path, name: str, *, server: bool) -> bytes:
+def _issue_from_ca_files(directory: Path, name: str, *, server: bool) -> bytes:
     try:
-        return issue(read_file(directory / CA), read_file(directory / CA_KEY), name, server=server)
+        return issue_internal_certificate(read_file(directory / CA), read_file(directory / CA_KEY), name, server=server)
     except InvalidCertificate as error:
         text = f"cannot sign a certificate with {directory / CA_KEY} ({error}): copy {directory} from another node"
         raise Failure(exit_codes.CONFIG, text) from None

@@ -35,7 +35,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.files.permissions import confine, make_directory
 from ipc.size_limits import SMALL_FILE_BYTES_MAX
 from manage.access.acl_roles import describe_access
-from manage.access.certificates import InvalidCertificate, fingerprint, issue, make_ca
+from manage.access.certificates import InvalidCertificate, fingerprint, issue_internal_certificate, make_ca
 from manage.cib_backend import BackendError
 from manage.common.atomic_files import write_atomically
 from manage.common.crm_syntax_errors import did_you_mean
@@ -65,15 +65,15 @@ class NewToken(msgspec.Struct, frozen=True):
 
 def open_port(context: ProcedureContext, port: int) -> None:
     """Open the remote administration port, creating the certificates if necessary."""
-    directory = _directory()
+    directory = _credentials_directory()
     made = not (directory / SERVER).exists()
     if made:
-        ca, key = _read(directory / CA), _read(directory / CA_KEY)
+        ca, key = _read_or_empty(directory / CA), _read_or_empty(directory / CA_KEY)
         if not (ca and key):  # the web console may have created them already
             ca, key = make_ca(OWN_CA)
             _write(directory / CA_KEY, key)
             _write(directory / CA, ca, 0o644)
-        _write(directory / SERVER, issue(ca, key, "cluster node", server=True))
+        _write(directory / SERVER, issue_internal_certificate(ca, key, "cluster node", server=True))
     if not (directory / USERS).exists():
         _write(directory / USERS, b"")
     set_port(context, port)
@@ -98,11 +98,13 @@ def set_password(context: ProcedureContext, user: str, secret: str) -> None:
 
 def issue_certificate(context: ProcedureContext, user: str, target: Path) -> None:
     """Issue a client certificate for a user, and write it with its private key to `target`."""
-    directory = _directory()
+    directory = _credentials_directory()
     if target.exists() and not context.force:
         raise ProcedureError(f"{target} exists: remove it, or use --force to replace it")
     try:
-        pem = issue(_read(directory / CA), _read(directory / CA_KEY), user, server=False)
+        pem = issue_internal_certificate(
+            _read_or_empty(directory / CA), _read_or_empty(directory / CA_KEY), user, server=False
+        )
     except InvalidCertificate as error:
         text = (
             f"cannot sign with {directory / CA_KEY} ({error}): run 'crm cluster remote enable' to create a "
@@ -118,7 +120,7 @@ def issue_certificate(context: ProcedureContext, user: str, target: Path) -> Non
 def trust_certificate(context: ProcedureContext, user: str, path: Path) -> None:
     """Allow a user to log in with the certificate in a file."""
     try:
-        known = fingerprint(_read(path))
+        known = fingerprint(_read_or_empty(path))
     except InvalidCertificate as error:
         raise ProcedureError(f"{path} is not a certificate: {error}") from None
     _change_users(context, lambda text: with_certificate(with_account(text, user), user, known))
@@ -178,7 +180,7 @@ def copy_to(others: Sequence[str]) -> dict[str, str]:
     The files contain private keys, so they are sent over the cluster's own links only if those are encrypted.
     Otherwise, as with classic authkeys, SSH is used.
     """
-    directory = _directory()
+    directory = _credentials_directory()
     if not others:
         return {}
     if not any((directory / name).exists() for name in (CA, USERS)):
@@ -188,7 +190,7 @@ def copy_to(others: Sequence[str]) -> dict[str, str]:
     for path in (directory / name for name in (CA_KEY, CA, SERVER, SESSIONS, USERS)):
         if path.exists():
             wanted = [node for node in others if node not in refused]
-            done = put_file(wanted, str(path), _read(path), mode_without_acl(path), COPY_TIMEOUT_S)
+            done = put_file(wanted, str(path), _read_or_empty(path), mode_without_acl(path), COPY_TIMEOUT_S)
             refused |= {ran.node: ran.err.strip() or f"exit code {ran.code}" for ran in done if ran.code}
     return dict.fromkeys(others, "") | {
         node: f"{error}; to copy the files manually, run: scp -rp {shlex.quote(str(directory))} "
@@ -199,7 +201,7 @@ def copy_to(others: Sequence[str]) -> dict[str, str]:
 
 def users_text() -> str:
     """Return the contents of the users file, or "" if it does not exist. Raise ProcedureError if it is unreadable."""
-    return _read(_directory() / USERS).decode(errors="replace")
+    return _read_or_empty(_credentials_directory() / USERS).decode(errors="replace")
 
 
 def report_access(context: ProcedureContext, user: str) -> None:
@@ -216,7 +218,7 @@ def report_access(context: ProcedureContext, user: str) -> None:
 def _change_users(context: ProcedureContext, edit: Callable[[str], str]) -> None:
     """Edit the users file on all nodes. `edit` gets the newest contents. A CIB file may describe another cluster."""
     if not context.backend.live:
-        _write(_directory() / USERS, edit(users_text()).encode())
+        _write(_credentials_directory() / USERS, edit(users_text()).encode())
         context.info(f"the change applies only to this node, because {context.backend.name} is not the live CIB")
         return
     directories = NodeDirectories.from_environment()
@@ -240,11 +242,11 @@ def _replicate(context: ProcedureContext) -> None:
         context.info(Delivery([], offline).offline_notice)
 
 
-def _directory() -> Path:
+def _credentials_directory() -> Path:
     return NodeDirectories.from_environment().remote
 
 
-def _read(path: Path) -> bytes:
+def _read_or_empty(path: Path) -> bytes:
     try:
         return read_whole(path, SMALL_FILE_BYTES_MAX)
     except FileNotFoundError:

@@ -47,26 +47,26 @@ class SuitableAgent(Struct, frozen=True):
 
 def suggest_agents(root: Path = Path("/")) -> list[SuitableAgent]:
     """Return the fence agents that suit this machine, best match first. `root` is the filesystem root."""
-    return [*_bmc_agents(root), *_machines(root), *_disks(root)]
+    return [*_bmc_agents(root), *_platform_agents(root), *_shared_disk_agents(root)]
 
 
 def _bmc_agents(root: Path) -> Iterator[SuitableAgent]:
     device = next((each for each in _BMC_DEVICES if (root / each).exists()), None)
     if device is None:
         return
-    vendor = _firmware(root, "sys_vendor")
+    vendor = _dmi_field(root, "sys_vendor")
     agent = next((agent for maker, agent in _BMC_AGENT_BY_VENDOR if vendor.startswith(maker)), "fence_ipmilan")
     yield SuitableAgent(agent, f"this machine has a BMC for IPMI (/{device}{f', {vendor}' if vendor else ''})")
 
 
-def _machines(root: Path) -> Iterator[SuitableAgent]:
+def _platform_agents(root: Path) -> Iterator[SuitableAgent]:
     for field, text, what, agents in _MACHINES:
-        if _firmware(root, field).startswith(text):
+        if _dmi_field(root, field).startswith(text):
             yield from (SuitableAgent(agent, f"this machine is {what}") for agent in agents)
             return
 
 
-def _disks(root: Path) -> Iterator[SuitableAgent]:
+def _shared_disk_agents(root: Path) -> Iterator[SuitableAgent]:
     """Suggest SBD fencing for each disk that may be shared between nodes, meaning a whole disk attached through iSCSI,
     Fibre Channel or a SAS expander.
     """
@@ -80,6 +80,6 @@ def _disks(root: Path) -> Iterator[SuitableAgent]:
             yield SuitableAgent("fence_sbd", f"the disk {disk} may be shared", (("devices", disk),))
 
 
-def _firmware(root: Path, field: str) -> str:
+def _dmi_field(root: Path, field: str) -> str:
     """Return a DMI field of this machine, or an empty string if it cannot be read."""
     return text_or_empty(root / "sys/class/dmi/id" / field).strip()

@@ -78,7 +78,7 @@ def missing_parameters(metadata: AgentMetadata, nodes: Sequence[str], given: Dev
     """Return the parameters that the user still has to supply, with address and credentials first."""
     own_address = is_bmc_agent(metadata)
     found: list[MissingParameter] = []
-    for parameter in sorted(metadata.parameters, key=_rank):
+    for parameter in sorted(metadata.parameters, key=_prompt_order):
         needed = parameter.required and parameter.name not in CLUSTER_SUPPLIED_PARAMETERS
         if parameter.deprecated or not (needed or parameter.name in USUAL):
             continue
@@ -102,7 +102,7 @@ def missing_parameters(metadata: AgentMetadata, nodes: Sequence[str], given: Dev
     return found
 
 
-def _rank(parameter: AgentParameter) -> int:
+def _prompt_order(parameter: AgentParameter) -> int:
     return USUAL.index(parameter.name) if parameter.name in USUAL else len(USUAL)
 
 
@@ -138,9 +138,12 @@ def check_devices_locally(made: Sequence[Device], nodes: Sequence[str]) -> list[
 
 def configuration_lines(made: Sequence[Device]) -> list[str]:
     """Return the crm lines that define the devices and enable fencing."""
-    return [*(_line(device.id, device.agent, device.parameters) for device in made), "property stonith-enabled=true"]
+    return [
+        *(_primitive_line(device.id, device.agent, device.parameters) for device in made),
+        "property stonith-enabled=true",
+    ]
 
 
-def _line(name: str, agent: str, parameters: Mapping[str, str]) -> str:
+def _primitive_line(name: str, agent: str, parameters: Mapping[str, str]) -> str:
     given = " ".join(f"{each}={quote(value)}" for each, value in parameters.items() if value)
     return f"primitive {name} stonith:{agent} params {given} {MONITOR}"

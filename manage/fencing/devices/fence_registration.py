@@ -106,7 +106,7 @@ def register_level(copy: WorkingCopy, target: str, index: int, devices: list[str
     attributes = {"id": identifier, **_target_attributes(target), "index": str(index), "devices": ",".join(names)}
     section = section_for(copy.document, "", "fencing-topology")
     # crm syntax can show a target's levels only if they are in ascending order.
-    position = next((n for n, level in enumerate(section) if _index(level) > index), len(section))
+    position = next((n for n, level in enumerate(section) if _level_index(level) > index), len(section))
     copy.document.insert(section, new_element("fencing-level", attributes), position)
 
 
@@ -154,7 +154,7 @@ def _target_attributes(target: str) -> dict[str, str]:
     return attributes
 
 
-def _index(level: Element) -> int:
+def _level_index(level: Element) -> int:
     return leading_integer(level.get("index")) or 0
 
 
@@ -164,7 +164,7 @@ def _registered_levels(copy: WorkingCopy, target: str, index: int) -> list[Eleme
     levels = [
         level
         for level in copy.root.iterfind("fencing-topology/fencing-level")
-        if index in (0, _index(level))
+        if index in (0, _level_index(level))
         and (is_same_node(level.get("target", ""), target) or all(level.get(name) == value for name, value in wanted))
     ]
     for level in levels:

@@ -19,7 +19,7 @@ from ipc.files.descriptors import closing_descriptor
 from ipc.system import syscalls
 from ipc.transport.blocking_client import FramedSocket, Unreachable
 from ipc.transport.safe_decoding import msgpack_decoder
-from manage.access.certificates import issue, make_ca
+from manage.access.certificates import issue_internal_certificate, make_ca
 from manage.nodes.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from manage.nodes.joining.token import JoinToken, fingerprint_of
 
@@ -108,7 +108,7 @@ class InviterConnection:
 
 def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
     """Create the TLS context and certificate fingerprint for an invitation. The key is never written to disk."""
-    pem = issue(*make_ca("Pacekeeper invitation"), name, server=True)
+    pem = issue_internal_certificate(*make_ca("Pacekeeper invitation"), name, server=True)
     with closing_descriptor(syscalls.memfd_create("certificate")) as held:
         os.write(held, pem)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from ipc.text.fence_agent_errors import fence_agent_error
-from manage.access.certificates import issue, make_ca
+from manage.access.certificates import issue_internal_certificate, make_ca
 from manage.resources.agents import agent_process
 from stonith.device import Device
 from tests.lab.fencing.test_fence_agents import fence
@@ -80,7 +80,7 @@ class _Handler(BaseHTTPRequestHandler):
 def board(tmp_path: Path) -> Iterator[Redfish]:
     """A board that speaks TLS, on the loopback address."""
     ca, key = make_ca("lab")
-    (tmp_path / "board.pem").write_bytes(issue(ca, key, "board", server=True))
+    (tmp_path / "board.pem").write_bytes(issue_internal_certificate(ca, key, "board", server=True))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "board.pem")
     with Redfish() as server:

@@ -40,7 +40,7 @@ def test_both_ends_name_the_clock_if_a_certificate_of_an_earlier_release_is_not_
         async with machine(tmp_path) as (address, fingerprint, _):
             monkeypatch.setattr(certificates, "_EPOCH", ThreeDaysAhead.now(UTC))
             authority = (files / CA).read_bytes(), (files / CA_KEY).read_bytes()
-            (files / MEMBER).write_bytes(certificates.issue(*authority, "member", server=False))
+            (files / MEMBER).write_bytes(certificates.issue_internal_certificate(*authority, "member", server=False))
             member = await RemoteNodeConnector(tmp_path).dial("db7", address, fingerprint)
             assert "check the peer's clock" in await begun(member).get()
             assert "Check this machine's clock" in (await notes.get()).text

@@ -29,7 +29,7 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.log.log_file import LogFile
 from ipc.log.record import Note
 from lab.namespaces.waiting import wait_for
-from manage.access.certificates import fingerprint, issue, make_ca
+from manage.access.certificates import fingerprint, issue_internal_certificate, make_ca
 from tests.unit.crmd.clients.test_client_api import Node, node
 
 __all__ = ["node"]
@@ -45,7 +45,7 @@ class Door:
         self.directory.mkdir()
         self.ca, self.key = make_ca(OWN_CA)
         self.write(CA, self.ca)
-        self.write(SERVER, issue(self.ca, self.key, "node", server=True))
+        self.write(SERVER, issue_internal_certificate(self.ca, self.key, "node", server=True))
         self.write(USERS, with_password("", "alice", "secret", b"0" * 16).encode())
         with socket.create_server((HOST, 0)) as free:
             self.port = int(free.getsockname()[1])
@@ -66,7 +66,7 @@ class Door:
 
     def certificate(self, user: str, *, server: bool = False) -> bytes:
         """Make one that lets the user in."""
-        pem = issue(self.ca, self.key, user, server=server)
+        pem = issue_internal_certificate(self.ca, self.key, user, server=server)
         users = (self.directory / USERS).read_text()
         self.write(USERS, with_certificate(users, user, fingerprint(pem)).encode())
         return pem
@@ -224,7 +224,7 @@ def test_client_rejects_a_cluster_with_another_ca(door: Door, tmp_path: Path) ->
 def test_shared_ca_requires_a_matching_host_name(door: Door) -> None:
     ca, key = make_ca("Some company")
     door.write(CA, ca)
-    door.write(SERVER, issue(ca, key, "another machine", server=True))
+    door.write(SERVER, issue_internal_certificate(ca, key, "another machine", server=True))
 
     def body() -> None:
         with pytest.raises(NotConnected, match="cannot verify the certificate of"):

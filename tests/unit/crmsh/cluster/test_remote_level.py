@@ -13,7 +13,7 @@ import pytest
 from crmd.remote_access.credential_files import CA, SERVER, USERS, client_context, server_context, users_of
 from crmsh.levels.framework.command_framework import CommandError, ShellSession
 from crmsh.levels.setup.remote_administration import password
-from manage.access.certificates import fingerprint, issue, make_ca
+from manage.access.certificates import fingerprint, issue_internal_certificate, make_ca
 from manage.cib_backend import FileBackend
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
@@ -66,7 +66,7 @@ def test_certificate_grants_access_until_the_user_is_deleted(cib: Path) -> None:
 
 def test_a_certificate_of_another_ca_can_be_trusted(cib: Path) -> None:
     company = make_ca("Some company")
-    (cib.parent / "carol.pem").write_bytes(issue(*company, "carol", server=False))
+    (cib.parent / "carol.pem").write_bytes(issue_internal_certificate(*company, "carol", server=False))
     ran = run(cib, "cluster remote trust carol carol.pem", "cluster remote trust carol cib.xml", "cluster remote show")
     assert "cib.xml is not a certificate" in ran.err
     assert "carol: 1 certificate" in ran.out
