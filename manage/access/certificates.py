@@ -54,6 +54,8 @@ def make_ca(organisation: str) -> tuple[bytes, bytes]:
 
 def issue_internal_certificate(ca: bytes, ca_key: bytes, name: str, *, server: bool) -> bytes:
     """Return a new key and certificate as PEM, valid for either a server or a client. Raises `InvalidCertificate`."""
+    # Clients that trust the generated CA do not verify the server's name. If a user's certificate were also valid for a
+    # server, that user could impersonate the cluster.
     purpose = ExtendedKeyUsageOID.SERVER_AUTH if server else ExtendedKeyUsageOID.CLIENT_AUTH
     return _issue_key_and_certificate(ca, ca_key, name, purpose, VALID_DAYS, None)
 

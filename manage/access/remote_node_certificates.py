@@ -35,6 +35,7 @@ def provide_authority(config: Path) -> None:
         ca, key = make_ca(_ORGANISATION)
         write_atomically(directory / CA_KEY, key, 0o600)
         write_atomically(directory / CA, ca, 0o644)
+    # Write the member certificate last, because its presence marks the set of files as complete.
     write_atomically(directory / MEMBER, _issue_from_ca_files(directory, "member", server=False), 0o600)
 
 
@@ -42,6 +43,8 @@ def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
     """Issue a certificate for a remote node. Return its files by name and its fingerprint. Raises Failure."""
     directory = config / DIRECTORY
     own = _issue_from_ca_files(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
+    # The file also holds the CAs that a rotation has replaced. A remote node must not trust those, because a removed
+    # member may still have a certificate from one of them.
     newest, end, _ = read_file(directory / CA).partition(_END)
     return {CA: newest + end, MACHINE: own}, fingerprint(own)
 
@@ -54,6 +57,8 @@ def create_replacement_ca(config: Path) -> tuple[str, dict[str, bytes]]:
     """
     ca, key = make_ca(_ORGANISATION)
     member = issue_internal_certificate(ca, key, "member", server=False)
+    # The new CA comes first, because only the first certificate is used for signing and given to new remote nodes.
+    # Members still need the earlier CAs to verify the remote nodes, which keep their certificates.
     return ca.decode(), {CA_KEY: key, CA: ca + read_file(config / DIRECTORY / CA), MEMBER: member}
 
 

@@ -92,6 +92,7 @@ def set_port(context: ProcedureContext, port: int) -> None:
 
 def set_password(context: ProcedureContext, user: str, secret: str) -> None:
     """Create a user or change the user's password."""
+    # `with_account` must run first, because it restricts a user to the ACLs only if the user has no credential yet.
     _change_users(context, lambda text: with_password(with_account(text, user), user, secret, os.urandom(SALT_BYTES)))
     report_access(context, user)
 

@@ -68,6 +68,7 @@ def enable(service_options: str = "") -> RunningConsole:
     if service_options:
         write_atomically(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
     systemctl("enable", CONSOLE, timeout_s=TIMEOUT_S)
+    # Restart, because a console that is already running would keep its old options.
     systemctl("restart", CONSOLE, timeout_s=TIMEOUT_S)
     return _when_ready()
 

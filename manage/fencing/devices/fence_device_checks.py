@@ -156,6 +156,7 @@ def check_all_devices(
                 results = (answer for answer in checked.answers if answer.device in used)
                 answers[member] = tuple(_pass_if_fenced_since(answer, checked.checked_at, fenced) for answer in results)
     if not last:
+        # Otherwise the health report would show the previous result until the next regular check.
         expire_report(client)
     if with_sbd and answers and enabled_devices(document):
         answers = _with_sbd_state(document, client.state().members, answers)
@@ -191,6 +192,7 @@ def _with_sbd_state(
 
 def _check_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict[str, WatchdogAnswer]:
     try:
+        # A dry run of a reload changes nothing, and its reply includes the state of each member's watchdog.
         members = client.change_files(None, trial=True).members
     except ClientError as error:
         why = "only root can check watchdogs" if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text

@@ -19,6 +19,7 @@ def nodes_without_device(document: Document, nodes: list[str]) -> list[str]:
     fencing = devices_of(document, concurrent=True)
 
     def has_device(node: str) -> bool:
+        # fence_kdump does not count, because it succeeds only while the node writes a crash dump.
         found = [each for each in devices_for(fencing, node) if not each.only_listens]
         if any(configured_check(each) == "static-list" for each in found):
             return True

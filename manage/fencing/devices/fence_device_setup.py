@@ -109,10 +109,12 @@ def _prompt_order(parameter: AgentParameter) -> int:
 def plan_devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[Device]:
     """Return one device per node if the agent controls a BMC, otherwise one device for all nodes."""
     if is_bmc_agent(metadata):
+        # A BMC ignores the target's name. Without a host list of one node, the device could reset the wrong node.
         return [
             Device(f"fence-{node}", agent, {**given.common, **given.own.get(node, {}), "pcmk_host_list": node})
             for node in nodes
         ]
+    # The fencer does not override a configured plug, so the device would switch that plug for every target.
     common = {name: value for name, value in given.common.items() if name != PLUG}
     plugs = {node: given.own.get(node, {}).get(PLUG, "") or node for node in nodes}
     if not {"pcmk_host_map", "pcmk_host_list"} & set(common):
@@ -131,6 +133,7 @@ def require_separate_bmcs(document: Document, made: Sequence[Device]) -> None:
 
 def check_devices_locally(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:
     """Check from this node that the devices respond and can report each node's power status."""
+    # A checkup skips the node that runs it. Pass no node name, so that this node's power status is queried too.
     checkup = Checkup(DevicesChanged(tuple(made)), "", nodes, ())
     run_locally(checkup)
     return list(checkup.answers.values())

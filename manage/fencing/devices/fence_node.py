@@ -32,11 +32,14 @@ def request_fencing(
     If the DC is lost during the request, usually because it is the target, the reply is lost too. The result is then
     taken from the fencing history.
     """
+    # Note the finished operations before the request. A timestamp alone cannot exclude an earlier fencing that ended
+    # within the tolerance for clock skew.
     earlier = {record for record in client.fence_history(target) if record.state.is_over}
     since = time.time() - _CLOCK_SKEW_S
     try:
         return client.fence(target, action, timeout_ms, skip_delays).text
     except ClientError as error:
+        # The controller returns NO_SUCH if it loses the DC during the request. The fencing may still have succeeded.
         if error.rc != exit_codes.NO_SUCH:
             raise
     return _result_from_history(client, target, action, earlier, since)

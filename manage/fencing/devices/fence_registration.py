@@ -42,12 +42,15 @@ def commit_registration(backend: Backend, change: Callable[[WorkingCopy], None],
     replaced: dict[Secret, str] = {}
 
     def checked(copy: WorkingCopy) -> list[str]:
+        # Read these before the change, which replaces the references to secrets with the new values.
         in_use = stored_parameters(copy, device)
         change(copy)
         reports = problems(copy, since_base=True, agents=check_agents(copy, None))
         if can_store_secrets(backend):
             secrets = extract_secrets(copy, [device])
             replaced.update({each: value for each, value in secrets.items() if each.name in in_use})
+            # New secrets must exist before the configuration refers to them. Secrets in use are replaced later, so that
+            # a rejected commit leaves the device with its previous password.
             store_secrets(backend, {each: value for each, value in secrets.items() if each not in replaced})
         return [*copy.notices, *(report.sentence() for report in reports if report.code != SHORT_TIMEOUT)]
 
@@ -68,6 +71,7 @@ def register_device(copy: WorkingCopy, name: str, agent: str, parameters: dict[s
         text = f"cannot register '{name}': a configured object has this id. Choose another name"
         raise ActionError(exit_codes.EXISTS, text)
     copy.document.set_attribute(device, "type", agent)
+    # Keep the meta attributes, so that a device that an administrator has stopped remains stopped.
     for previous in device.findall("instance_attributes"):
         copy.document.remove(previous)
     if parameters:
