@@ -35,7 +35,7 @@ from pengine.constants import (
 )
 from pengine.placement.node_ranking import compatible_instance, role_of
 from pengine.placement.primitive_assignment import assign_to_node
-from pengine.transition.effective_action_flags import flags_of, original_task
+from pengine.transition.effective_action_flags import BEGUN_BY, flags_of, original_task
 from pengine.working_set.action_creation import newest_action, order_actions, set_reason
 from pengine.working_set.cluster_model import Action, Cluster, Edge, Node, Resource
 from pengine.working_set.score_change_log import record_missing_instance
@@ -210,7 +210,7 @@ def _apply_mark(
         return _apply_plain(updater, first, then, flags, filters, mark)
     if owner.kind == GROUP:
         changed = _apply_plain(updater, first, then, flags, filters, mark)
-        for member in then.resource.children:
+        for member in () if then.task in BEGUN_BY else then.resource.children:  # Members have no completion actions.
             inner = newest_action(member, then.task, node)
             if inner is not None:
                 changed |= _apply_mark(cluster, updater, member, first, inner, node, flags, filters, mark)

@@ -23,11 +23,12 @@ from pengine.constants import (
     STOPPED,
     THEN_CANCELS_FIRST,
     UNPROMOTED,
+    UNRUNNABLE_FIRST_BLOCKS,
 )
 from pengine.placement.colocations import with_this_colocations
 from pengine.placement.node_ranking import assigned_nodes, role_of
 from pengine.transition.action_flag_propagation import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
-from pengine.transition.effective_action_flags import COMPLETED_BY, flags_for_ordering
+from pengine.transition.effective_action_flags import BEGUN_BY, COMPLETED_BY, flags_for_ordering
 from pengine.transition.graph_builder import belongs_in_graph, is_input
 from pengine.transition.live_migration import drop_fallback_stops
 from pengine.transition.probe_orderings import order_probes
@@ -190,9 +191,7 @@ class OrderingEngine(Updater):
         changed = self._evaluate(then, first, edge)
         # MIN_RUNNABLE edges are never skipped, because the runnable inputs are recounted on every update.
         if not changed and not edge.marks & MIN_RUNNABLE and before == first.changes.count + then.changes.count:
-            # An edge from a member to its parent does not depend on the parent, which changes with every member.
-            alone = edge.marks == FIRST_IMPLIES_THEN_GRAPHED and _is_part(first, then)
-            edge.settled = -2 - first.changes.count if alone else before
+            edge.settled = -2 - first.changes.count if _depends_on_first_only(first, then, edge.marks) else before
         return changed
 
     def _evaluate(self, then: Action, first: Action, edge: Edge) -> int:
@@ -258,16 +257,17 @@ class OrderingEngine(Updater):
             self._block(child, task, cause, blocker)
 
 
-def _is_part(first: Action, then: Action) -> bool:
-    """Return whether the action `first` is for a primitive inside the group, clone or bundle that the action `then` is
-    for.
+def _depends_on_first_only(first: Action, then: Action, marks: int) -> bool:
+    """Return whether an edge from a primitive to its group, clone or bundle has no effect until the primitive changes.
+
+    The parent changes with every member, so watching it too would re-evaluate each edge once per member. The edge to a
+    group's completion can only make the completion required or unrunnable, and nothing reverts that.
     """
-    return (
-        first.resource is not None
-        and first.resource.kind == PRIMITIVE
-        and then.resource is not None
-        and is_ancestor(then.resource, first.resource)
-    )
+    if first.resource is None or first.resource.kind != PRIMITIVE or then.resource is None:
+        return False
+    is_completion = then.resource.kind == GROUP and then.task in BEGUN_BY
+    allowed = FIRST_IMPLIES_THEN_GRAPHED | (FIRST_IMPLIES_THEN | UNRUNNABLE_FIRST_BLOCKS if is_completion else 0)
+    return not marks & ~allowed and is_ancestor(then.resource, first.resource)
 
 
 def _is_of_clone(action: Action) -> bool:

@@ -7,6 +7,8 @@ import pytest
 
 from bench.generated import SITUATIONS, Situation, chain, mixed, shaped
 from cib.document import Document
+from manage.drill.failover_forecast import Forecaster
+from manage.drill.forecast_inputs import Evidence
 from pengine import scheduler
 from pengine.explain.resource_placement import explain
 from pengine.simulation.graph_execution import simulate
@@ -43,6 +45,14 @@ def test_explaining_a_long_group_takes_constant_work_per_member() -> None:
         return calls_of(lambda: scheduler.schedule(state, _NOW, complete=True))
 
     assert math.log2(calls(600) / calls(300)) <= _EXPONENT_MAX
+
+
+def test_failover_of_a_long_group_takes_at_most_quadratic_work() -> None:
+    def calls(primitives: int) -> int:
+        document = Document.from_bytes(shaped("one-group", primitives).encode())
+        return calls_of(Forecaster(document, Evidence(), _NOW).forecast)
+
+    assert math.log2(calls(129) / calls(69)) <= 2
 
 
 def test_explaining_every_stopped_resource_takes_constant_work_for_each() -> None:
