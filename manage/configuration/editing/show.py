@@ -168,7 +168,7 @@ def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] 
     """
     cib = without_status(copy.cib)
     root = configuration_in(cib)
-    keep = {to_line(outermost(element)) for element in elements}
+    keep = set(map(to_line, set(map(outermost, elements))))
     for section in children(root):
         if section.tag == "fencing-topology":
             if to_line(section) not in keep:
