@@ -24,6 +24,7 @@ from ipc.text.address_parsing import parse_address
 
 VALID_DAYS = 20 * 365
 """Deliberately long. Access is revoked by editing a file, so an expiry would only break tools unexpectedly."""
+_COMMON_NAME_BYTES_MAX = 64
 BROWSERS_DAYS = 397
 """Browsers reject server certificates that are valid for more than 398 days."""
 RENEWED_BEFORE = timedelta(days=30)
@@ -65,7 +66,7 @@ def issue_for_browsers(ca: bytes, ca_key: bytes, names: Sequence[str]) -> bytes:
     `InvalidCertificate`.
     """
     return _issue_key_and_certificate(
-        ca, ca_key, names[0][:64], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _subject_alternative_names(names)
+        ca, ca_key, names[0], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _subject_alternative_names(names)
     )
 
 
@@ -153,7 +154,8 @@ def _issue_key_and_certificate(
     if not isinstance(signer, ec.EllipticCurvePrivateKey) or signer.public_key() != issuer.public_key():
         raise InvalidCertificate("the private key does not match the certificate")
     key = ec.generate_private_key(ec.SECP256R1())
-    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+    common_name = name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore")
+    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     builder = _certificate_builder(subject, issuer.subject, key.public_key(), signer.public_key(), days)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     builder = builder.add_extension(_key_usage(sign_certificates=False), critical=True)

@@ -14,7 +14,6 @@ from manage.common.atomic_files import write_atomically
 from manage.common.error_conversion import file_errors_as_failure
 
 _ORGANISATION = "Pacekeeper remote nodes"
-_COMMON_NAME_BYTES_MAX = 64
 """The maximum length of a certificate's common name. Source: RFC 5280, ub-common-name."""
 _END = b"-----END CERTIFICATE-----\n"
 
@@ -42,7 +41,7 @@ def provide_authority(config: Path) -> None:
 def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
     """Issue a certificate for a remote node. Return its files by name and its fingerprint. Raises Failure."""
     directory = config / DIRECTORY
-    own = _issue_from_ca_files(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
+    own = _issue_from_ca_files(directory, name, server=True)
     # The file also holds the CAs that a rotation has replaced. A remote node must not trust those, because a removed
     # member may still have a certificate from one of them.
     newest, end, _ = read_file(directory / CA).partition(_END)

@@ -112,7 +112,7 @@ def issue_certificate(context: ProcedureContext, user: str, target: Path) -> Non
             "CA, or use 'crm cluster remote trust' for a certificate from another CA"
         )
         raise ProcedureError(text) from None
-    _write(target, pem)
+    write_atomically(target, pem, 0o600)
     _change_users(context, lambda text: with_certificate(with_account(text, user), user, fingerprint(pem)))
     context.info(f"{target} contains the private key: give it only to {user}, who must set CIB_cert_file to its path")
     report_access(context, user)

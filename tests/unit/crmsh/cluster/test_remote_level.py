@@ -64,6 +64,18 @@ def test_certificate_grants_access_until_the_user_is_deleted(cib: Path) -> None:
     assert users_of(cib.parent / "remote").names() == []
 
 
+def test_certificate_leaves_the_mode_of_its_directory_unchanged(cib: Path) -> None:
+    cib.parent.chmod(0o1777)
+    run(cib, "cluster remote enable", "cluster remote certificate bob")
+    assert (cib.parent / "bob.pem").exists()
+    assert stat.S_IMODE(cib.parent.stat().st_mode) == 0o1777
+
+
+def test_user_name_may_exceed_the_length_of_a_common_name(cib: Path) -> None:
+    run(cib, "cluster remote enable", f"cluster remote certificate {'ж' * 40}")
+    assert users_of(cib.parent / "remote").names() == ["ж" * 40]
+
+
 def test_a_certificate_of_another_ca_can_be_trusted(cib: Path) -> None:
     company = make_ca("Some company")
     (cib.parent / "carol.pem").write_bytes(issue_internal_certificate(*company, "carol", server=False))
