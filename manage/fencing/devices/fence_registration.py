@@ -55,7 +55,7 @@ def commit_registration(backend: Backend, change: Callable[[WorkingCopy], None],
         return [*copy.notices, *(report.sentence() for report in reports if report.code != SHORT_TIMEOUT)]
 
     warnings = edit(backend, checked)
-    store_secrets(backend, replaced)
+    store_secrets(backend, replaced, is_committed=True)
     return warnings
 
 

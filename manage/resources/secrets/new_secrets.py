@@ -43,13 +43,14 @@ def extract_secrets(copy: WorkingCopy, resources: Collection[str] | None = None)
     return found
 
 
-def store_secrets(backend: Backend, values: Mapping[Secret, str]) -> None:
-    """Write the secret files to which a new configuration refers. Call this before the commit.
+def store_secrets(backend: Backend, values: Mapping[Secret, str], *, is_committed: bool = False) -> None:
+    """Write the secret files to which a new configuration refers.
 
     Raises Failure if an online node cannot store them.
     """
     for secret, value in values.items():
         # The commit checks the quorum.
         if failures := store_secret(backend, secret, value, force=True).delivery.failures:
-            text = f"nothing was configured, because some nodes could not store the secret '{secret.name}'"
+            outcome = "the configuration was changed, but" if is_committed else "nothing was configured, because"
+            text = f"{outcome} some nodes could not store the secret '{secret.name}'"
             raise Failure(exit_codes.CANNOT_CREATE, text, tuple(failures))
