@@ -26,6 +26,7 @@ USUAL = ("ip", "username", "password")
 """Parameters to prompt for whenever an agent supports them, although few agents mark them as required."""
 PLUG = "plug"
 MONITOR = "op monitor interval=5min timeout=60s"
+_TARGET_PARAMETERS = frozenset({"pcmk_host_map", "pcmk_host_list"})
 
 
 class InvalidDeviceArgument(ValueError):
@@ -62,6 +63,8 @@ def parse_device_arguments(words: Sequence[str], nodes: Sequence[str], metadata:
         if found is None:
             raise InvalidDeviceArgument(f"'{word}': there is no node '{node}'{did_you_mean(node, list(nodes))}")
         given.own.setdefault(found, {})[own] = value
+    if given.own and not is_bmc_agent(metadata) and (targets := sorted(_TARGET_PARAMETERS & set(given.common))):
+        raise InvalidDeviceArgument(f"{targets[0]} cannot be combined with NODE:NAME=VALUE: use NODE:plug=NAME instead")
     return given
 
 
@@ -91,7 +94,7 @@ def missing_parameters(metadata: AgentMetadata, nodes: Sequence[str], given: Dev
             ]
         elif not given.common.get(parameter.name) and not all(given.value(node, parameter.name) for node in nodes):
             found.append(MissingParameter(parameter.name, "", about, needed))
-    if not own_address and not any(name in given.common for name in ("pcmk_host_map", "pcmk_host_list")):
+    if not own_address and _TARGET_PARAMETERS.isdisjoint(given.common):
         found += [
             MissingParameter(
                 PLUG, node, f"Plug or name of {node} on the fence device (default: {node})", required=False
@@ -107,20 +110,30 @@ def _prompt_order(parameter: AgentParameter) -> int:
 
 
 def plan_devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: DeviceArguments) -> list[Device]:
-    """Return one device per node if the agent controls a BMC, otherwise one device for all nodes."""
+    """Return one device for all nodes, or one per node if the agent controls a BMC or more than the plug differs."""
     if is_bmc_agent(metadata):
         # A BMC ignores the target's name. Without a host list of one node, the device could reset the wrong node.
         return [
             Device(f"fence-{node}", agent, {**given.common, **given.own.get(node, {}), "pcmk_host_list": node})
             for node in nodes
         ]
-    # The fencer does not override a configured plug, so the device would switch that plug for every target.
-    common = {name: value for name, value in given.common.items() if name != PLUG}
     plugs = {node: given.own.get(node, {}).get(PLUG, "") or node for node in nodes}
-    if not {"pcmk_host_map", "pcmk_host_list"} & set(common):
+    if all(set(given.own.get(node, ())) <= {PLUG} for node in nodes):
+        return [Device("fencing", agent, _with_targets(given.common, plugs))]
+    return [
+        Device(f"fence-{node}", agent, _with_targets(given.common | given.own.get(node, {}), {node: plugs[node]}))
+        for node in nodes
+    ]
+
+
+def _with_targets(given: Mapping[str, str], plugs: Mapping[str, str]) -> dict[str, str]:
+    """Return the parameters of a device that fences each node through its plug."""
+    # The fencer does not override a configured plug, so the device would switch that plug for every target.
+    parameters = {name: value for name, value in given.items() if name != PLUG}
+    if _TARGET_PARAMETERS.isdisjoint(parameters):
         named = any(plug != node for node, plug in plugs.items())
-        common |= {"pcmk_host_map": format_host_map(plugs)} if named else {"pcmk_host_list": " ".join(nodes)}
-    return [Device("fencing", agent, common)]
+        parameters |= {"pcmk_host_map": format_host_map(plugs)} if named else {"pcmk_host_list": " ".join(plugs)}
+    return parameters
 
 
 def require_separate_bmcs(document: Document, made: Sequence[Device]) -> None:

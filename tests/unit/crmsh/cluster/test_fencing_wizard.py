@@ -69,6 +69,19 @@ def machine(root: Path, **firmware: str) -> Path:
     return root
 
 
+def test_nodes_on_different_switches_get_a_device_each(cib: Path) -> None:
+    run(cib, "cluster fence-setup fence_outlets alpha:ip=pdu-a alpha:plug=one beta:ip=pdu-b beta:plug=two")
+    shown = " ".join(run(cib, "configure show").out.replace("\\", "").split())
+    assert 'ip=pdu-a pcmk_host_map="alpha:one"' in shown
+    assert 'ip=pdu-b pcmk_host_map="beta:two"' in shown
+
+
+def test_values_for_one_node_cannot_be_combined_with_a_host_list(cib: Path) -> None:
+    ran = run(cib, "cluster fence-setup fence_outlets ip=pdu pcmk_host_list=alpha,beta alpha:plug=one beta:plug=two")
+    assert "pcmk_host_list cannot be combined" in ran.err
+    assert cib.read_text() == TWO_NODES
+
+
 def test_agent_is_detected_from_firmware_and_kernel_data(tmp_path: Path) -> None:
     board = machine(tmp_path / "a", sys_vendor="Dell Inc.")
     (board / "dev").mkdir()
