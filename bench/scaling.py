@@ -35,6 +35,8 @@ _CHANGE = """#!/bin/sh
 exec sed -E ${1:+-i} 's/fake="?1"?( |$)/fake=changed\\1/' "$@"
 """
 """The editor and filter that changes one parameter of r1."""
+_WITHOUT_PEER = ("crm cluster drill", "crm status json")
+"""crmsh lacks these, but exits with 0."""
 _EXIT_1_IS_A_RESULT = ("crm_diff", "crm cluster drill")
 _EXIT_2_IS_A_RESULT = "crm configure apply --check"
 
@@ -71,7 +73,7 @@ def main() -> int:
             inputs = [write_inputs(Path(directory, str(size)), shape, size) for size in sizes]
             for line in lines:
                 ours = [least(line, COMMANDS, each) for each in inputs]
-                has_peer = not options.no_peers and Path(TOOLS, line.split()[0]).exists()
+                has_peer = Path(TOOLS, line.split()[0]).exists() and not (options.no_peers or line in _WITHOUT_PEER)
                 peers = [least(line, Path(TOOLS), each) if has_peer else Timing(0, "not run") for each in inputs]
                 misses = list(missed_targets(line, sizes, ours, peers))
                 has_missed = has_missed or bool(misses)
