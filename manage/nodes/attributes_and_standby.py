@@ -139,7 +139,7 @@ def change_attribute(
         else:
             set_attribute(copy, element, name, value, set_name=set_name)
 
-    edit(backend, change)
+    edit(backend, change, with_status=False)
 
 
 def _check_maintenance(backend: Backend, node: str, value: str) -> None:

@@ -65,7 +65,7 @@ class ConfiguredNodes(Struct, frozen=True):
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print nodes and their attributes."""
-    copy = read_copy(session.backend)
+    copy = read_copy(session.backend, with_status=False)
     nodes = [node_element(copy, name) for name in arguments or copy.all_node_names()]
     described = [_described(copy, node) for node in nodes]
     if session.json:
@@ -84,7 +84,7 @@ def _described(copy: WorkingCopy, node: Element) -> ConfiguredNode:
         {pair.get("name", ""): pair.get("value", "") for pair in reversed(node.findall(f"{tag}/nvpair[@name]"))}
         for tag in ("instance_attributes", "utilization")
     )
-    return ConfiguredNode(name, node.get("id", ""), kind, node_is_online(copy.cib, name), attributes, utilization)
+    return ConfiguredNode(name, node.get("id", ""), kind, node_is_online(copy.base, name), attributes, utilization)
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
@@ -93,7 +93,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     if session.json:
         show(session, [])
         return
-    copy = read_copy(session.backend)
+    copy = read_copy(session.backend, with_status=False)
     for section in children(copy.root):
         if section.tag == "nodes":
             session.out(to_text(section))
@@ -118,7 +118,7 @@ def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime
 def standby(session: ShellSession, arguments: list[str]) -> None:
     """Put nodes in standby."""
     names, lifetime = _names(session, arguments)
-    copy = read_copy(session.backend)
+    copy = read_copy(session.backend, with_status=lifetime == "reboot")
     for name in names:
         node_element(copy, name)
     warn_about_switchover(session, copy, "", names.__contains__)
@@ -209,7 +209,7 @@ def _change_permanent(session: ShellSession, node: str, name: str, value: str | 
         elif (place := delete_attribute(copy, element, name, tag)) is not None:
             done.append(f"Deleted nodes attribute: id={place.pair_id} name={name}")
 
-    edit(session.backend, change)
+    edit(session.backend, change, with_status=False)
     session.out("\n".join(done))
 
 
@@ -252,7 +252,7 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 
 def server(session: ShellSession, arguments: list[str]) -> None:
     """Print the host names of nodes."""
-    names = arguments or read_copy(session.backend).node_names()
+    names = arguments or read_copy(session.backend, with_status=False).node_names()
     session.report(Names(names), "\n".join(names))
 
 

@@ -13,9 +13,9 @@ from manage.configuration.editing.working_copy import WorkingCopy
 from manage.configuration.language.parsed_objects import AttributeSet, Pair, Properties
 
 
-def read_copy(backend: Backend) -> WorkingCopy:
+def read_copy(backend: Backend, *, with_status: bool = True) -> WorkingCopy:
     """Return a working copy of the current configuration. Raises BackendError."""
-    return WorkingCopy(read_cib(backend))
+    return WorkingCopy(read_cib(backend), with_status=with_status)
 
 
 def set_property(backend: Backend, name: str, value: str, force: bool = False) -> None:
@@ -38,7 +38,7 @@ def edit[Result](
     """
     attempts = ATTEMPTS
     while True:
-        copy = WorkingCopy(read_cib(backend), with_status=with_status)
+        copy = read_copy(backend, with_status=with_status)
         result = change(copy)
         if not copy.changed:
             return result
