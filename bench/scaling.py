@@ -35,8 +35,8 @@ _CHANGE = """#!/bin/sh
 exec sed -E ${1:+-i} 's/fake="?1"?( |$)/fake=changed\\1/' "$@"
 """
 """The editor and filter that changes one parameter of r1."""
-_WITHOUT_PEER = ("crm cluster drill", "crm status json")
-"""crmsh lacks these, but exits with 0."""
+_WITHOUT_PEER = ("crm status json",)
+"""crmsh ignores the argument."""
 _EXIT_1_IS_A_RESULT = ("crm_diff", "crm cluster drill")
 _EXIT_2_IS_A_RESULT = "crm configure apply --check"
 
@@ -135,8 +135,8 @@ def measure(line: str, tools: Path, inputs: Path, limit_s: int) -> Timing:
         output.seek(max(0, output.tell() - 2000))
         text = output.read().decode(errors="replace").strip()
     results = (1,) if line.startswith(_EXIT_1_IS_A_RESULT) else (2,) if line.startswith(_EXIT_2_IS_A_RESULT) else ()
-    # crmsh reports some errors only in its output.
-    has_failed = code not in (0, *results) or "ERROR:" in text or "Traceback" in text
+    # crmsh reports some errors only in its output, and colours that word.
+    has_failed = code not in (0, *results) or "ERROR" in text or "Traceback" in text
     return Timing(used.ru_utime + used.ru_stime, f"exit {code}, {text.rpartition('\n')[2][:200]}" if has_failed else "")
 
 
