@@ -14,8 +14,9 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
+from console.metrics.exporter import metrics
+from console.metrics.text_format import TYPE
 from console.view_models.constraints import ROWS_MAX, constraints
-from console.view_models.metrics import TYPE, metrics
 from console.view_models.resource_graph import resource_graph
 from console.view_models.status_page import service_summary
 from console.web.access_pages import AccessRoutes

@@ -291,7 +291,7 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
     assert lab["node1"].run(["crm", "cluster", "run", "true", "node2"], check=False).returncode == 1
 
 
-@pytest.mark.long(seconds=25, watches=("console/view_models/metrics.py", "manage/health/node_checks/link_status.py"))
+@pytest.mark.long(seconds=25, watches=("console/metrics/", "manage/health/node_checks/link_status.py"))
 @pytest.mark.skipif(not shutil.which("ha_cluster_exporter"), reason="Debian: prometheus-hacluster-exporter")
 def test_metrics_include_every_sample_of_ha_cluster_exporter(doors: Doors) -> None:
     lab, node = doors.lab, doors.node

@@ -69,9 +69,7 @@ def check_dashboard(node):
     return results
 
 
-@pytest.mark.long(
-    seconds=70, watches=("examples/monitoring/", "console/view_models/metrics.py", "docs/user/metrics.md")
-)
+@pytest.mark.long(seconds=70, watches=("examples/monitoring/", "console/metrics/", "docs/user/metrics.md"))
 def test_alerts_and_dashboard():
     rules = (FILES / "pacekeeper-rules.yml").read_text()
     unseen = set(re.findall(r"alert: Pacekeeper(\w+)", rules))

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from console.view_models.metrics import metrics
+from console.metrics.exporter import metrics
 from manage.configuration.editing.graphviz_output import dot_of
 from manage.configuration.editing.working_copy import WorkingCopy
 from manage.resources.operations.constraint_listing import listing
