@@ -159,9 +159,11 @@ class FileBackend(Backend):
 
         Agents and scripts query often, so this method saves time by not importing the modules that handle writes.
         """
-        document = _document(self.read(), self._path)
+        data = self.read()
+        if self._known is None or self._known[0] != data:
+            self._known = data, _document(data, self._path)
         with cib_errors_as(BackendError):
-            return tuple(queries.query(document, request) for request in requests)
+            return tuple(queries.query(self._known[1], request) for request in requests)
 
     def write(self, data: bytes) -> None:
         """Replace the file's content. Raises BackendError."""

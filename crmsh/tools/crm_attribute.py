@@ -232,7 +232,7 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
             pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
             backend.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
             return
-    edit(backend, lambda copy: _write_option(copy, wanted))
+    edit(backend, lambda copy: _write_option(copy, wanted), with_status=False)
     if wanted.delete and found and not wanted.quiet:
         # Like Pacemaker, print the id only if the attribute was selected by name.
         identifier = found[0].get("id") if not wanted.identifier else "(null)"

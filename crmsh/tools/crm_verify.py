@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 
 from cib.checking.ineffective_settings import INEFFECTIVE
-from cib.document import Document
 from cib.values.validation_reports import Report
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.tool_runner import Tool, ToolCall, reject_cib_file, run, standard_input
@@ -20,7 +19,7 @@ from manage.configuration.checks.crm_verify_checks import FAILING_WARNINGS, furt
 from manage.configuration.checks.pacemaker_verify_messages import classic_lines
 from manage.configuration.checks.resources_check import check_resources
 from manage.configuration.checks.values_check import INVALID_VALUE
-from manage.configuration.checks.verify import verify_cib
+from manage.configuration.checks.verify import parse_and_verify
 from manage.configuration.editing.working_copy import WorkingCopy
 
 TOOL = Tool(
@@ -54,13 +53,14 @@ def _answer(call: ToolCall) -> int:
     if call.given.has("save-xml"):
         write_atomically(call.given.get("save-xml"), data, 0o600)
     verbose = call.given.has("verbose")
-    reports = verify_cib(data, source)
-    reports += further_reports(data, reports)
+    document, reports = parse_and_verify(data, source)
+    if document is not None:
+        reports += further_reports(document.root, reports)
     is_malformed = any(report.severity == "error" for report in reports)
     # crmsh pipes every commit through this tool, treats any output as an error, and checks the agents itself.
     is_readable = not any(each.severity == "error" and each.code.startswith(("xml.", "schema.")) for each in reports)
-    if is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
-        copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)
+    if document is not None and is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
+        copy = WorkingCopy(document.root, with_status=False)
         reports += check_resources(copy, backend, whole=True)
     else:
         reports = [each for each in reports if each.code != INEFFECTIVE]

@@ -6,7 +6,6 @@ import time
 
 from cib.catalogue.supported_resource_classes import is_of_pacekeeper
 from cib.document import Document
-from cib.errors import ParseError
 from cib.tree.xml import Element
 from cib.upgrade.upgrade_steps import NEWEST, upgrade
 from cib.values.validation_reports import Report
@@ -22,15 +21,11 @@ FAILING_WARNINGS = frozenset(
 """The warnings that make `crm_verify` fail: the same as in Pacemaker, plus ignored constraints."""
 
 
-def further_reports(data: bytes, found: list[Report]) -> list[Report]:
+def further_reports(root: Element, found: list[Report]) -> list[Report]:
     """Return the `crm_verify` warnings about schema upgrades and unclean nodes.
 
     `found` holds the problems that `verify_cib` has already reported, which determine the checks to run.
     """
-    try:
-        root = Document.from_bytes(data).root
-    except ParseError:
-        return []
     if any(report.code.startswith("schema.") for report in found):
         return []
     reports = _not_upgradable(root)

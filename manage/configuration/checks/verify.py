@@ -30,12 +30,17 @@ from manage.configuration.editing.sections import kind_with_article
 
 def verify_cib(data: bytes, source: str = "") -> list[Report]:
     """Return all problems in a serialised CIB, errors first. With a file name in `source`, add lines and columns."""
+    return parse_and_verify(data, source)[1]
+
+
+def parse_and_verify(data: bytes, source: str = "") -> tuple[Document | None, list[Report]]:
+    """Return the parsed CIB, or None if it is malformed, and the result of `verify_cib`."""
     try:
         document = Document.from_bytes(data, source or "the configuration")
     except ParseError as error:
-        return [Report("xml.malformed", "error", str(error))]
+        return None, [Report("xml.malformed", "error", str(error))]
     reports = verify(document)
-    return list(located(reports, document.root, data, source)) if source else reports
+    return document, list(located(reports, document.root, data, source)) if source else reports
 
 
 def verify(document: Document) -> list[Report]:
