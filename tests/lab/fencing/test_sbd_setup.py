@@ -23,6 +23,8 @@ WATCHES = (
     "manage/fencing/sbd/setup/changes.py",
     "manage/fencing/sbd/setup/preconditions.py",
 )
+LEASE_WAIT_S = 16
+"""How long after the detection the second window of a pair's fencing lease opens."""
 UNITS = {
     "sbd.service.d/harmless.conf": (
         "[Service]\nExecStartPre=/usr/bin/test ! -e /run/sbd.broken\nExecStart=\n"
@@ -85,7 +87,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         site.do(repaired, "node2")
         assert "node2 is a member" in join()
         assert "delay" not in site.do("crm configure show").replace("start-retry-delay", "")
-        assert f'SBD_DELAY_START="{DEADTIME_S + 5 + 5 + 60}"' in site.do("cat /etc/default/sbd", "node2")
+        assert f'SBD_DELAY_START="{DEADTIME_S + LEASE_WAIT_S + 5 + 60}"' in site.do("cat /etc/default/sbd", "node2")
         site.configure("primitive job ocf:lab:Logged params lab=/lab\n")
         site.wait_running("job")
         daemons = site.everywhere("systemctl show -p MainPID heartbeat")
