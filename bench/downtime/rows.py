@@ -15,16 +15,16 @@ class Row(NamedTuple):
 
 
 ROWS = {
-    "off-pair": Row("power-cut", 2, ("pacekeeper", "pacemaker", "pacemaker-5s-delay")),
+    "off-pair": Row("power-cut", 2, ("pacekeeper", "pacekeeper-equal", "pacemaker", "pacemaker-5s-delay")),
     "off-three": Row("power-cut", 3, ("pacekeeper", "pacemaker")),
     "cord-pair": Row("pulled-cord", 2, ("pacekeeper", "pacemaker")),
     "cord-three": Row("pulled-cord", 3, ("pacekeeper", "pacemaker")),
     "outlet-pair": Row("outlet-off", 2, ("pacekeeper", "pacemaker")),
     "outlet-three": Row("outlet-off", 3, ("pacekeeper", "pacemaker")),
-    "hang-three": Row("hang", 3, ("pacekeeper", "pacemaker")),
+    "hang-three": Row("hang", 3, ("pacekeeper", "pacekeeper-corosync", "pacemaker")),
     "hang-arbiter": Row("hang", 2, ("pacekeeper-arbiter", "pacemaker-qdevice")),
     "hang-measured": Row("hang", 2, ("pacekeeper-measured", "pacemaker")),
-    "hang-unmeasured": Row("hang", 2, ("pacekeeper", "pacemaker")),
+    "hang-unmeasured": Row("hang", 2, ("pacekeeper", "pacekeeper-equal", "pacemaker")),
 }
 
 
