@@ -33,13 +33,19 @@ def error_lines(sources: Iterable[str], operation: Operation, traits: AgentTrait
 
     `sources` lists the collected outputs, with the most informative one last.
     """
-    text = "\n".join(sources)
-    for secret in _secret_values(operation, traits):
-        text = text.replace(secret, MASK)
+    text = mask_parameters("\n".join(sources), operation, traits)
     newest_first = list(dict.fromkeys(reversed(list(_messages(text)))))[:ERROR_LINES_MAX]
     if newest_first and MARK in operation.parameters.values():
         return (WITHHELD,)  # a stashed value must never reach the CIB, and the agent may print it in any encoding
     return tuple(masked_output(line[:_EXAMINED_LENGTH])[:ERROR_LINE_LENGTH] for line in reversed(newest_first))
+
+
+def mask_parameters(text: str, operation: Operation, traits: AgentTraits | None, stashed: Iterable[str] = ()) -> str:
+    """Mask the values of an operation's secret parameters in a text. `stashed` has the values from secret files."""
+    secrets = {*_secret_values(operation, traits), *(line for value in stashed for line in value.splitlines())}
+    for secret in sorted(filter(None, secrets), key=len, reverse=True):  # A secret may contain a shorter one.
+        text = text.replace(secret, MASK)
+    return text
 
 
 def _messages(text: str) -> Iterator[str]:
@@ -51,14 +57,8 @@ def _messages(text: str) -> Iterator[str]:
             yield line
 
 
-def _secret_values(operation: Operation, traits: AgentTraits | None) -> list[str]:
-    """Return the secret values among an operation's parameters, for masking in its output.
-
-    They are sorted longest first, so that a secret that contains a shorter one is still masked completely.
-    """
+def _secret_values(operation: Operation, traits: AgentTraits | None) -> Iterator[str]:
     private = set(traits.private_parameters if traits else ()) - {"user"}  # private only for Pacemaker's digests
-    found: list[str] = []
     for name, value in operation.parameters.items():
         is_private = name in private or is_secret(name, OUTPUT_PATTERNS)
-        found += value.splitlines() if is_private else embedded_secrets(value, OUTPUT_PATTERNS)
-    return sorted(filter(None, found), key=len, reverse=True)
+        yield from value.splitlines() if is_private else embedded_secrets(value, OUTPUT_PATTERNS)

@@ -29,7 +29,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.transport import unix_sockets
 from lrmd.action_types import RELOAD_SERVICE, RELOADS, STONITH
 from lrmd.agent_environment import exit_reason
-from lrmd.agent_error_output import error_lines, has_failed
+from lrmd.agent_error_output import error_lines, has_failed, mask_parameters
 from lrmd.agent_finder import AgentFinder
 from lrmd.agent_log_errors import logged_problems, logged_reason
 from lrmd.agent_log_relay import AgentLogRelay
@@ -362,12 +362,18 @@ class ExecutorDaemon:
         output. Secrets in it are masked here, including the parameters that the meta-data marks as private.
         """
         agent = metadata_key(operation)
+        note = self._noted.get(event.run_id)
+        stashed = self._secrets.values_of(note) if note is not None else []
 
         def on_loaded() -> None:
             traits = self._traits.traits(agent)
             lines = error_lines(sources, operation, traits) if sources else ()
             recorded = traits if _needs_traits(operation) else event.traits
-            self._handle(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
+            # The output of a failure is logged, and supplies the exit reason if the agent gave none.
+            texts = {"output": event.output, "errors": event.errors} if sources else {}
+            texts["exit_reason"] = event.exit_reason
+            masked = {name: mask_parameters(text, operation, traits, stashed) for name, text in texts.items() if text}
+            self._handle(msgspec.structs.replace(event, traits=recorded, error_lines=lines, **masked))
 
         if not _needs_traits(operation):
             on_loaded()

@@ -53,6 +53,11 @@ class SavedSecrets:
             self._keep(operation.resource)
         return filled
 
+    def values_of(self, note: NoteOperation) -> list[str]:
+        """Return the secret values that a running operation may have received, also from a previous executor."""
+        kept = self._kept.get(note.operation.resource)
+        return [*self._given.get(note.call_id, {}).values(), *(kept.values.values() if kept is not None else ())]
+
     def saved(self, record: SavedResource) -> None:
         """Keep a resource's saved secrets in step with its saved state, `record`.
 

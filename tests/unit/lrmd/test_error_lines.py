@@ -97,6 +97,19 @@ def test_executor_collects_output_of_agent_and_log_file(tmp_path):
     run(body())
 
 
+@pytest.mark.parametrize("prefix", ["ocf-exit-reason:", ""])
+def test_exit_reason_does_not_reveal_a_password(tmp_path, prefix):
+    async def body():
+        async with ExecutorProcess.running(tmp_path) as node:
+            ocf_agent(
+                tmp_path / "ocf/resource.d/test/Db", f'echo "{prefix}cannot use $OCF_RESKEY_password" >&2; exit 1'
+            )
+            failed = await node.run(AgentName("ocf", "test", "Db"), "start", {"password": "hunter2"})
+            assert failed.exit_reason == "cannot use ******"
+
+    run(body())
+
+
 def test_executor_collects_the_log_of_a_failed_container(tmp_path):
     async def body():
         async with ExecutorProcess.running(tmp_path, environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as node:

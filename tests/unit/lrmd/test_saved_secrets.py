@@ -46,6 +46,18 @@ def test_changed_secret_does_not_affect_the_running_resource(tmp_path: Path) -> 
     run(body())
 
 
+def test_exit_reason_and_log_do_not_reveal_a_secret(tmp_path: Path) -> None:
+    async def body() -> None:
+        async with ExecutorProcess.running(tmp_path) as node:
+            prepare(tmp_path)
+            script = 'echo "ocf-exit-reason:cannot use $OCF_RESKEY_password" >&2; exit 1'
+            ocf_agent(tmp_path / "ocf/resource.d/test/Db", script)
+            assert (await node.run(AGENT, "start", MARKED)).exit_reason == "cannot use ******"
+            assert "first" not in node.log()
+
+    run(body())
+
+
 def test_deleted_secret_survives_an_executor_restart_until_the_stop(tmp_path: Path) -> None:
     async def body() -> None:
         async with ExecutorProcess.running(tmp_path) as node:
