@@ -8,7 +8,6 @@ from crmsh.invocation.cib_selection import reject_on_trial_copy
 from crmsh.invocation.tool_runner import ToolCall
 from ipc import exit_codes
 from ipc.system.node_name import local_node_name
-from ipc.tool_error import Failure
 from lrmd.exit_code_names import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
 from manage.cib_backend import Backend
@@ -17,7 +16,7 @@ from manage.common.option_parser import UsageError, named_values
 from manage.configuration.language.agent_names import find_agent
 from manage.resources.agents.agent_process import LocalAgentResult, run_agent_locally
 from manage.resources.agents.manual_operations import TIMEOUT_MS, UNNAMED, format_operation_result, operation_of
-from manage.state.status.resource_location import places_of
+from manage.state.status.resource_location import refuse_second_copy
 
 ACTIONS = {
     "validate": "validate-all",
@@ -28,7 +27,6 @@ ACTIONS = {
     "force-demote": "demote",
 }
 """The agent action of each option."""
-_MAKES_ACTIVE = ("start", "promote")
 _READ_ONLY_ACTIONS = ("validate-all", "monitor")
 _STATUS_WORDS = {OperationStatus.DONE: "complete", OperationStatus.TIMEOUT: "Timed Out"}
 
@@ -43,8 +41,8 @@ def run_agent_action(call: ToolCall, backend: Backend) -> int:
         if ACTIONS[option] not in _READ_ONLY_ACTIONS and not given.has("force"):
             reject_on_trial_copy(backend, f"--{option} without --force")
         operation = operation_of(backend.read(), given.get("resource"), ACTIONS[option], local_node_name(), limit_ms)
-        if operation.action in _MAKES_ACTIVE and not given.has("force"):
-            _refuse_active(backend.read(), given.get("resource"), operation.action)
+        if not given.has("force"):
+            refuse_second_copy(backend.read(), given.get("resource"), operation.action, local_node_name(), "--force")
         operation.parameters.update(overrides)
     else:
         if not given.has("agent") or not given.has("class"):
@@ -69,20 +67,6 @@ def _ended(call: ToolCall, code: int, last: str) -> int:
     call.errors.append(last)
     call.whole = True
     return call.fail(code, ())
-
-
-def _refuse_active(data: bytes, name: str, action: str) -> None:
-    """Reject a manual start or promotion of a resource that is active elsewhere. Running it twice can corrupt data."""
-    elsewhere = [node for node, _ in places_of(data, name) if node != local_node_name()]
-    if elsewhere:
-        raise Failure(
-            exit_codes.UNSAFE,
-            f"It is not safe to {action} {name} here: the cluster has it running on {', '.join(elsewhere)}",
-            (
-                f"Stop it first with 'crm resource stop {name}'. --force skips this check, at the risk of "
-                "data corruption",
-            ),
-        )
 
 
 def _add(call: ToolCall, option: str, operation: Operation, ran: LocalAgentResult, overrides: dict[str, str]) -> None:

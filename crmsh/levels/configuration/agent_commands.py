@@ -21,6 +21,7 @@ from manage.resources.agents.agent_process import LocalAgentResult, run_agent_lo
 from manage.resources.agents.manual_operations import UNNAMED, format_operation_result, operation_of, primitive_of
 from manage.resources.agents.ocf_conformance import check_conformance
 from manage.resources.operations.resource_test import ResourceTester, ResourceTestStep, primitives_to_test
+from manage.state.status.resource_location import refuse_second_copy
 
 _CHECK_MS = 20_000
 
@@ -120,6 +121,8 @@ def run_agent_action(session: ShellSession, arguments: list[str]) -> None:
             f"on {name}' first"
         )
     operation = operation_of(data, name, action, local_node_name())
+    if not session.force:
+        refuse_second_copy(data, name, action, local_node_name(), "'crm -F'")
     _report_result(session, action, operation, run_agent_locally(operation))
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from cib.document import Document
 from cib.values.attribute_names import base_name
+from ipc import exit_codes
+from ipc.tool_error import Failure
 from manage.state.status.model import ResourceView
 from manage.state.status.queries import partial_status
 
@@ -38,6 +40,14 @@ def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:
                 if place not in places:
                     places.append(place)
     return places
+
+
+def refuse_second_copy(data: bytes, name: str, action: str, node: str, force_option: str) -> None:
+    """Raise Failure for a manual start or promotion on `node` of a resource that is active on another node."""
+    if action in ("start", "promote") and (elsewhere := [each for each, _ in places_of(data, name) if each != node]):
+        text = f"It is not safe to {action} {name} here: the cluster has it running on {', '.join(elsewhere)}"
+        advice = f"Stop it there first. {force_option} skips this check, at the risk of data corruption"
+        raise Failure(exit_codes.UNSAFE, text, (advice,))
 
 
 def location_lines(data: Document | bytes, name: str) -> tuple[list[str], list[str]]:

@@ -114,6 +114,12 @@ def test_manual_action_requires_maintenance_mode(cib: Path) -> None:
     assert ran.out.count("returned 0 (ok)") == 2
 
 
+def test_manual_start_in_maintenance_is_refused_while_the_resource_runs_elsewhere(cib: Path) -> None:
+    ran = run(cib, "maintenance on web", "maintenance action web start")
+    assert "It is not safe to start web here: the cluster has it running on alpha" in ran.err
+    assert "returned" not in ran.out
+
+
 def test_effective_timeouts_are_shown_with_their_source(cib: Path) -> None:
     ran = run(cib, "configure", "op_defaults timeout=45s", "operations vip")
     assert ran.out.splitlines()[:3] == [
