@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from cib.access.new_masks import new_masks
-from cib.tree.xml import Element, add_element, children, clone, descendants, shell_of, tag_of
+from cib.tree.xml import Element, add_element, children, clone, descendants, parse_xml, shell_of, tag_of
 from ipc import exit_codes
 from ipc.tool_error import Failure
 from manage.common.crm_syntax_errors import LanguageError
@@ -23,7 +23,7 @@ from manage.configuration.editing.sections import (
 )
 from manage.configuration.editing.value_owners import PROCEDURE_SETS
 from manage.configuration.editing.working_copy import WorkingCopy, name_of
-from manage.configuration.language.parsed_objects import Node
+from manage.configuration.language.parsed_objects import Node, RawXml
 from manage.configuration.language.typo_warnings import warnings_for_object
 
 
@@ -79,7 +79,9 @@ class DeclaredFile:
         configuration = add_element(empty, "configuration")
         sections = {name: add_element(configuration, name) for name in REQUIRED_SECTIONS}
         former = {object_id(each): each for each in objects_of(current) if each.tag != "node"}
+        raw = (parse_xml(each.text) for each in things if isinstance(each, RawXml))
         listed = {each.name for each in things if isinstance(each, Node)}
+        listed |= {object_id(each) for each in raw if each.tag == "node"}
         for node in current.iterfind("nodes/node"):
             if (name := object_id(node)) not in listed:
                 # A fencing topology without targets applies to every node.

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from cib.tree.elements import Tree
-from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
+from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, parse_xml, tag_of, to_line
 from ipc.access.secret_masking import MASK
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.editing.comments import (
@@ -23,7 +23,7 @@ from manage.configuration.editing.masked_secrets import object_key, unmasked_com
 from manage.configuration.editing.object_sort_order import arrange, as_shown, key_of, keys_of
 from manage.configuration.editing.properties import configured_properties
 from manage.configuration.editing.property_synonyms import assigned_properties, update_synonyms
-from manage.configuration.editing.sections import CONTAINERS, object_id
+from manage.configuration.editing.sections import CONTAINERS, object_id, objects_in
 from manage.configuration.editing.working_copy import Loading, WorkingCopy, name_of
 from manage.configuration.language.parsed_objects import (
     Bundle,
@@ -34,6 +34,8 @@ from manage.configuration.language.parsed_objects import (
     Properties,
     RawXml,
 )
+from manage.configuration.language.xml_conversion import read, write
+from manage.configuration.language.xml_reading import NotExpressible
 
 
 def load_objects(
@@ -165,9 +167,11 @@ def _put_each(
     owners: list[ConfigurationObject] = []
     elements: dict[int, Element] = {}
     names: set[str] = set()
+    nested = _members_in_raw_xml(things)
     for place, thing in sorted(enumerate(things), key=lambda item: _dependency_rank(item[1])):
         try:
             _reject_duplicate(thing, names)
+            _reject_differing_copy(thing, nested)
             elements[place] = copy.put(thing, update=True)
         except LanguageError as error:
             error.about = thing
@@ -230,6 +234,28 @@ def _reject_duplicate(thing: ConfigurationObject, names: set[str]) -> None:
     if thing.id in names:
         raise LanguageError("", f"'{thing.id}' is defined twice in the input")
     names.add(thing.id)
+
+
+def _members_in_raw_xml(things: list[ConfigurationObject]) -> dict[str, Element]:
+    """Return the resources inside the groups, clones and bundles that are given as XML, by ID."""
+    elements = (parse_xml(each.text) for each in things if isinstance(each, RawXml))
+    return {object_id(member): member for each in elements for member in objects_in(each)}
+
+
+def _reject_differing_copy(thing: ConfigurationObject, nested: dict[str, Element]) -> None:
+    """Reject a resource that differs from its copy in its parent's XML. An edit of one of them would be lost."""
+    if isinstance(thing, (Properties, Node, Monitor)) or (member := nested.get(thing.id)) is None:
+        return
+    if isinstance(thing, RawXml):
+        is_same = "".join(to_line(member).split()) == "".join(to_line(parse_xml(thing.text)).split())
+    else:
+        try:
+            is_same = write(read(member)) == write(thing)
+        except NotExpressible:
+            is_same = False
+    if not is_same:
+        text = f"'{thing.id}' differs from its copy in the XML of its parent: make the same change in both"
+        raise LanguageError("", text)
 
 
 def _dependency_rank(thing: ConfigurationObject) -> int:

@@ -11,6 +11,7 @@ class NotExpressible(Exception):
     """An XML element cannot be expressed in crm syntax."""
 
 
+_MEMBERS = ("primitive", "group")
 _MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
 """The attributes for which crm syntax can express an empty value."""
 
@@ -19,9 +20,10 @@ def check_values(element: Element) -> None:
     """Raise NotExpressible if an XML element contains values that crm syntax cannot represent.
 
     These are empty values, values with a newline or another control character, invalid scores, and `id-ref` elements
-    that also have their own ID or children.
+    that also have their own ID or children. The members of a group or clone are separate objects, and do not count.
     """
-    for each in descendants(element):
+    parts = (part for child in children(element) if child.tag not in _MEMBERS for part in descendants(child))
+    for each in (element, *parts):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
             raise NotExpressible(
                 f"crm syntax cannot express {tag_of(each)} with both an id-ref and its own id or content"
