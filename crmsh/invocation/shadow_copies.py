@@ -49,6 +49,17 @@ def shadow_path(name: str) -> Path:
     return path
 
 
+def origin_path(name: str) -> Path:
+    """Return the file with the live CIB from which a shadow CIB was copied. Other shadow CIBs have none."""
+    return shadow_path(name).with_name(f"origin.{name}")
+
+
+def remove_shadow(name: str) -> None:
+    """Delete a shadow CIB's files, if they exist. Raises OSError."""
+    origin_path(name).unlink(missing_ok=True)
+    shadow_path(name).unlink(missing_ok=True)
+
+
 def shadow_names() -> list[str]:
     """Return the sorted names of the user's shadow CIBs."""
     chosen = shadow_directory()

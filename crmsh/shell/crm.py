@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from crmsh.invocation.cib_selection import open_backend
 from crmsh.invocation.preferences import EDIT_PREFIX, canonical_name, checked, directory, distrusted, edit_directory
 from crmsh.invocation.preferences import load as load_preferences
-from crmsh.invocation.shadow_copies import shadow_path
+from crmsh.invocation.shadow_copies import remove_shadow
 from crmsh.invocation.tool_runner import INTERRUPTED, replace_closed_streams
 from crmsh.levels.framework.command_framework import CHANGE_OPTIONS, Quit, ShellSession
 from crmsh.levels.framework.command_lookup import find, is_edit
@@ -158,7 +158,7 @@ def _run_and_clean_up(session: ShellSession, given: Parsed, words: list[str]) ->
     finally:
         for name in session.own_shadows.values():
             with suppress(OSError):
-                shadow_path(name).unlink()
+                remove_shadow(name)
         if session.history is not None:
             session.history.source.close()
 

@@ -16,7 +16,7 @@ from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse, serialise_pretty
 from cib.typed_views.empty_cib import empty_document
 from crmsh.invocation.cib_selection import file_backend, open_backend
-from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_path
+from crmsh.invocation.shadow_copies import make_shadow_directory, origin_path, remove_shadow, shadow_path
 from crmsh.invocation.tool_runner import Tool, ToolCall, run
 from ipc import exit_codes
 from ipc.files.atomic_write import read_whole
@@ -212,7 +212,7 @@ def _delete(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
         raise _force_required("delete", "removes", "shadow file", name)
     try:
-        shadow_path(name).unlink(missing_ok=True)
+        remove_shadow(name)
     except OSError as error:
         raise Failure(exit_codes.ERROR, f"Could not remove shadow instance '{name}': {error.strerror}") from None
     if _in_use() == name:
@@ -283,6 +283,7 @@ def _write(name: str, data: bytes) -> None:
     path = shadow_path(name)
     try:
         make_shadow_directory()
+        origin_path(name).unlink(missing_ok=True)
     except OSError as error:
         text = f"Could not create {path.parent}: {error.strerror}; set CIB_shadow_dir to use another directory"
         raise Failure(exit_codes.CANNOT_CREATE, text) from None

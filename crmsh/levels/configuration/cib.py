@@ -14,7 +14,7 @@ from cib.tree.xml import parse_xml
 from cib.typed_views.empty_cib import empty_document
 from crmd.messages import Divergence
 from crmsh.invocation.cib_selection import file_backend, live_backend, open_backend
-from crmsh.invocation.shadow_copies import make_shadow_directory, shadow_names, shadow_path
+from crmsh.invocation.shadow_copies import make_shadow_directory, origin_path, remove_shadow, shadow_names, shadow_path
 from crmsh.levels.framework.autocommit import FORCE_WORDS
 from crmsh.levels.framework.command_framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.framework.command_progress import name_interruptions
@@ -27,8 +27,10 @@ from ipc.files.node_directories import NodeDirectories
 from ipc.lazy_import import on_demand
 from ipc.text.integer_parsing import is_number
 from manage.cib_backend import Backend
+from manage.common.atomic_files import write_atomically
 from manage.common.compression import read_file
 from manage.common.crm_syntax_errors import did_you_mean
+from manage.configuration.editing.changed_objects import short_list, touched_names
 from manage.configuration.editing.shadow_commit import plan_replacement
 from manage.configuration.editing.text_diff import configuration_differences
 from manage.frontend.actions.dry_run import MemoryBackend
@@ -90,7 +92,7 @@ def _switch(session: ShellSession, name: str) -> None:
     session.backend = session.dry_runs.get(backend.name, backend)
 
 
-def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
+def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False, is_live: bool = False) -> None:
     """Write a shadow CIB and switch to it. With `is_own`, it is deleted when the session ends."""
     _protect_pending_changes(session)
     if not name or name == LIVE or "/" in name:
@@ -102,8 +104,26 @@ def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False
     if is_own or session.dry_run:
         session.own_shadows.setdefault(name, f"{name}-{secrets.token_hex(4)}")
     file_backend(str(shadow_path(session.own_shadows.get(name, name)))).write(data)
+    _record_origin(session, name, data if is_live else None)
     session.dry_runs.pop(session.own_shadows.get(name, name), None)
     _switch(session, name)
+
+
+def _record_origin(session: ShellSession, name: str, live: bytes | None) -> None:
+    path = origin_path(session.own_shadows.get(name, name))
+    if live is None:
+        path.unlink(missing_ok=True)
+    else:
+        write_atomically(path, live, 0o600)
+
+
+def _reject_outdated(session: ShellSession, name: str, live: Backend) -> None:
+    """Raise CommandError if a commit would revert changes that were made after the shadow CIB was copied."""
+    path = origin_path(session.own_shadows.get(name, name))
+    if path.exists() and (names := touched_names(plan_replacement(parse_xml(read_whole(path)), live).change)):
+        text = f"'{name}' was not written: it would revert later changes to {short_list(names)}"
+        advice = f"Run 'crm cib reset {name}' and repeat your changes, or use 'crm -F' to replace the configuration."
+        raise CommandError(text, (advice,))
 
 
 def new(session: ShellSession, arguments: list[str]) -> None:
@@ -120,7 +140,8 @@ def new(session: ShellSession, arguments: list[str]) -> None:
     if not is_own and shadow_path(session.own_shadows.get(name, name)).exists() and not force:
         raise CommandError(f"the shadow CIB '{name}' exists: use force to replace it")
     data = empty_document().to_bytes() if "empty" in arguments else session.backend.read()
-    _make(session, name, data, is_own=is_own)
+    is_live = "empty" not in arguments and session.backend.name == _active().name
+    _make(session, name, data, is_own=is_own, is_live=is_live)
     session.info(f"{session.backend.name} shadow CIB created")
 
 
@@ -146,14 +167,16 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
     for name in arguments:
         if session.backend.name == session.own_shadows.get(name, name):
             raise CommandError(f"'{name}' is in use: run 'cib use live' first")
-        _path_to_overwrite(session, name).unlink()
+        _path_to_overwrite(session, name)
+        remove_shadow(session.own_shadows.get(name, name))
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
     _protect_pending_changes(session)
     name = arguments[0] if arguments else session.backend.name
-    file_backend(str(_path_to_overwrite(session, name))).write(_active().read())
+    file_backend(str(_path_to_overwrite(session, name))).write(data := _active().read())
+    _record_origin(session, name, data)
     if session.dry_runs.pop(session.own_shadows.get(name, name), None) is session.backend:
         _switch(session, name)
     session.drop_copy()
@@ -167,6 +190,8 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if root.find("configuration") is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
     live = dry_run_backend_for(session, _active()) if session.dry_run else _active()
+    if not (session.interactive or session.force):  # The prompt shows the diff, and asks.
+        _reject_outdated(session, name, live)
     plan = plan_replacement(root, live)
     review = configure_commit.commit_shadow(session, live, plan.change, name)
     for warning in plan.warnings:
@@ -174,6 +199,8 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if isinstance(live, MemoryBackend):
         session.report(*take_report(live))
         return
+    if origin_path(session.own_shadows.get(name, name)).exists():
+        _record_origin(session, name, live.read())
     if review is not None and not session.interactive:
         name_interruptions(session, review, live)
     session.info(f"committed '{name}' shadow CIB to the cluster")

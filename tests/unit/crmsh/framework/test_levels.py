@@ -214,6 +214,24 @@ def test_adding_an_absent_voter_is_refused_with_advice(cib: Path) -> None:
     assert ran.err.strip() == "INFO: gamma: added to the node list, with a vote"
 
 
+def test_script_cannot_revert_later_changes_with_a_shadow_cib(
+    cib: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("CIB_shadow_dir", str(tmp_path / "shadows"))
+    monkeypatch.setenv("CIB_file", str(cib))
+    # The shadow CIB's own commit is no later change.
+    for opening, value in (("cib new trial", "5min"), ("cib use trial", "6min")):
+        run(cib, opening, f"configure property cluster-recheck-interval={value}")
+        assert value in run(cib, "cib commit trial").cib
+    run(cib, "configure primitive payroll ocf:pacekeeper:Dummy")
+    ran = run(cib, "cib commit trial")
+    assert "it would revert later changes to payroll" in ran.err
+    assert "payroll" in ran.cib
+    assert "payroll" not in run(cib, "cib commit trial", force=True).cib
+    run(cib, "cib delete trial")
+    assert list((tmp_path / "shadows").iterdir()) == []
+
+
 def test_diverged_cib_is_listed_with_its_file_and_restore_command(cib: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lost = Divergence("/cib/kept-1.xml", (0, 4, 0), "d", "the cluster continues from version 0.5.0", 0)
     kept = [lost]
