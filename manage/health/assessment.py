@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
+from cib.access.masking import has_masked_secrets
 from cib.access.new_masks import stored_masks
 from cib.catalogue.initial_defaults import INITIAL_RESOURCE_DEFAULTS, RECOVERY_POLICY
 from cib.document import Document
@@ -77,8 +78,11 @@ def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]
 
 
 def about_masks(document: Document, model: Callable[[], Cluster]) -> Iterator[Finding]:
-    """Yield a finding for each mask that is stored in place of a real value. In a report, masks are expected."""
-    masks = stored_masks(document)
+    """Yield a finding for each mask that is stored in place of a real value.
+
+    Masks are expected in a report, and in the CIB of a user who may not read secrets.
+    """
+    masks = [] if has_masked_secrets(document.root) else stored_masks(document)
     for place in masks if masks and not model().sanitized else ():
         name = owner_of(place)
         yield Finding.of(

@@ -174,6 +174,13 @@ def test_a_configuration_with_old_masks_is_reported_and_still_loads(cib, load):
         assert text in health
 
 
+def test_masks_are_no_finding_for_a_user_who_may_not_read_secrets(cib):
+    run(cib, "configure", PASSWORD)
+    cib.write_text(export(cib, "report").read_text().replace("<status>", '<status secrets-masked="true">'))
+    assert "******" in cib.read_text()
+    assert "contains the mask" not in run(cib, "cluster health").out
+
+
 def test_the_work_to_restore_masks_is_linear(cib):
     def calls(count):
         lines = (f"# password: c{n}\nprimitive r{n} Dummy params passwd=p{n}\n" for n in range(count))
