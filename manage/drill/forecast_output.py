@@ -113,6 +113,8 @@ def verdict(forecast: Forecast) -> tuple[str, str]:
     single = [each for each in forecast.losses if each.kind != "pair"]
     if wrong := [each.title for each in single if each.level == WRONG]:
         return WRONG, f"Not every service would survive the loss of {abbreviated_list(wrong)}"
+    if forecast.omitted and single:
+        return RISK, f"Down or not monitored, and so not protected by failover: {abbreviated_list(forecast.omitted)}"
     if risks := [each.title for each in single if each.level == RISK]:
         return RISK, f"Every service should survive any single failure, with warnings for {abbreviated_list(risks)}"
     return (WELL, "Every service would survive any single failure") if single else (RISK, "No node is online")
@@ -120,8 +122,7 @@ def verdict(forecast: Forecast) -> tuple[str, str]:
 
 def table(forecast: Forecast) -> Iterator[str]:
     """Yield the verdict, and a table of the failure scenarios, each followed by its problems and advice."""
-    omitted = f" Not simulated, because down or not monitored: {abbreviated_list(forecast.omitted)}."
-    yield f"{verdict(forecast)[1]}.{omitted if forecast.omitted else ''}"
+    yield f"{verdict(forecast)[1]}."
     yield ""
     losses = table_rows(forecast.losses)
     head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in losses)])

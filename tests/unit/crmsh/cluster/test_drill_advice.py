@@ -47,6 +47,13 @@ def test_the_report_begins_with_the_verdict_and_the_failover(tmp_path):
     assert sorted(titles[-3:]) == ["n1 + n2", "n1 + n3", "n2 + n3"]
 
 
+def test_the_verdict_promises_no_failover_in_maintenance_mode(tmp_path):
+    stage = staged(dummy("a"), nodes=("n1", "n2", "n3"), rules=prefers("a", "n2"))
+    (tmp_path / "cib.xml").write_bytes(document_of(stage).to_bytes())
+    verdict = run(tmp_path / "cib.xml", "maintenance on", "cluster drill").out.splitlines()[0]
+    assert verdict == "Down or not monitored, and so not protected by failover: a."
+
+
 def test_an_accepted_loss_is_shown_but_does_not_fail_the_command(cib):
     (command,) = re.findall(r"run: crm (.*)", run(cib, "cluster drill").err)
     accepted = run(cib, command)
