@@ -86,6 +86,14 @@ def test_move_fails_if_only_a_part_of_the_group_starts(words):
     assert (nodes(case), nodes(case, "T"), constraints(case)) == ([case.host], [case.host], set())
 
 
+def test_move_that_arrives_after_a_fencing_is_reported_as_moved():
+    case = after("group idle failstop")
+    succeeds(case, "configure primitive pinned ocf:pacekeeper:Dummy meta target-role=Stopped")
+    succeeds(case, f"configure location only pinned rule -inf: #uname ne {case.host}")
+    succeeds(case, "resource start pinned -w")
+    assert "was moved, but with failures" in fails(case, "resource move parent {spare} -w")
+
+
 def crash_after_start(case: Case, service: str, node: str, delay_ms: int, times: int) -> None:
     """End a service shortly after each of its next starts on a node."""
     services, on_begin, left = case.site.services, case.site.services.on_begin, [delay_ms] * times

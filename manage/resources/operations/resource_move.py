@@ -165,11 +165,9 @@ def _move_and_wait(
     # A service that keeps crashing may never let the cluster become idle.
     final = watch.verdict([]) if crashes else watch.wait([], on_progress)
     where, target = _location(final.after, moved.resource), f" to {moved.node}" if moved.node else ""
-    outcome = (
-        "was moved, but with failures"
-        if moved.node in final.after.promoted_on(moved.resource)
-        else f"was not moved{target}"
-    )
+    has_arrived = moved.node and not crashes and not watch.verdict([moved.goal]).unmet
+    is_promoted = moved.node in final.after.promoted_on(moved.resource)
+    outcome = "was moved, but with failures" if has_arrived or is_promoted else f"was not moved{target}"
     text = f"'{moved.resource}' {outcome}: {where}; the constraint was removed"
     causes = [*crashes, *final.mishaps] or verdict.problems
     raise MoveUndone(exit_codes.ERROR, text, tuple(dict.fromkeys((*causes, *final.problems))))
