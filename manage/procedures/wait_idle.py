@@ -68,7 +68,7 @@ def wait_until_idle(
         looked = time.monotonic()
         if before is None:
             before = {failure_line(failure) for failure in _failures(backend)}
-        doing = tuple(certain_steps_of(backend.parsed()))
+        doing = tuple(dict.fromkeys((*_running_steps(backend), *certain_steps_of(backend.parsed()))))
         if doing and doing != reported:
             on_progress(PendingActions(time.monotonic() - begun, doing))
             reported = doing
@@ -81,6 +81,12 @@ def wait_until_idle(
 def plans_of(data: Document | bytes) -> list[str]:
     """Return the actions that the scheduler still plans, such as `stop vip on n1`."""
     return [step.text for step in ClusterPlan(Document.of(data).root).next_steps]
+
+
+def _running_steps(backend: Backend) -> list[str]:
+    """Describe the operations in progress. The scheduler's plan omits them, because it assumes that they succeed."""
+    running = (each for each in read_status(backend.parsed()).under_way if each.task != "monitor")
+    return [f"{each.task} {each.resource} on {each.node}" for each in running]
 
 
 def _failures(backend: Backend) -> list[FailureView]:

@@ -7,13 +7,17 @@ import json
 import time
 from pathlib import Path
 from typing import cast
+from unittest.mock import Mock
 
 import pytest
 
 from crmd.client import Client
+from crmd.client_errors import ClientError
 from crmd.messages import ClusterState, FenceRecord
 from crmsh.tools import crm_mon
+from ipc import exit_codes
 from manage.cib_backend import FileBackend
+from manage.procedures.wait_idle import wait_until_idle
 from manage.state.status.pending_actions import describe_pending
 from manage.state.status.reader import read_status
 from stonith.messages import FencingState
@@ -69,6 +73,14 @@ def cib(tmp_path: Path) -> Path:
     path = tmp_path / "cib.xml"
     path.write_text(under_way("start", int(time.time()) - 12))
     return path
+
+
+def test_progress_of_a_wait_names_the_running_operation(cib: Path) -> None:
+    answers = [ClientError(exit_codes.TIMEOUT, "not idle"), None]
+    backend, events = Running(str(cib)), []
+    backend.client = lambda: Mock(wait_idle=Mock(side_effect=[answers.pop(0)]))
+    wait_until_idle(backend, events.append)
+    assert events[0].plans[0] == "start web on alpha"
 
 
 def test_status_shows_running_and_waiting_actions(cib: Path) -> None:
