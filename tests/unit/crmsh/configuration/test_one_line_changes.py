@@ -67,12 +67,15 @@ def test_only_a_person_in_the_editor_is_asked(tmp_path, monkeypatch, types, answ
         monkeypatch.setenv(name, str(tmp_path))
     monkeypatch.setenv("CIB_file", str(cib))
     monkeypatch.setenv("EDITOR", f"sh {editor}")
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.delenv("NO_COLOR", raising=False)
     child = pexpect.spawn(sys.executable, ["-m", "crmsh.shell.crm", "configure", "edit", "web"], timeout=120)
     if types:
         child.expect("editing")
         child.sendline(":wq")
         child.expect(r"(?s)target-role=Stopped.*Affected services.*site  stop on alpha.*Commit\? \(y/n\)")
         child.sendline(answer)
+        assert b"\\x1b" not in child.before + child.after, "the colours of the diff were escaped"
     child.expect(pexpect.EOF)
     assert (child.wait(), "Stopped" in cib.read_text()) == ((1, False) if answer == "n" else (0, True))
     assert (b"your changes are not lost" in child.before) == (answer == "n")
