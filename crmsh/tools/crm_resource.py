@@ -352,7 +352,7 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
 def _why(call: ToolCall, backend: Backend) -> int:
     data, node = backend.parsed(), call.given.get("node")
     status = read_status(data)
-    hindrances = Hindrances(status, node)
+    hindrances = Hindrances(status, data, node)
     if not call.given.get("resource"):
         listed = call.root.add("reason").add("resources")
         for view in status.resources:

@@ -182,6 +182,8 @@ class _Explainer:
         best, mine = chosen.score or 0, other.score or 0
         if awaited := awaited_target(self._cluster, resource):
             return awaited
+        if not resource.managed and (cause := self._why_unmanaged(resource)[0]).kind in _MAINTENANCE:
+            return cause
         if not resource.managed:
             return Reason("stays-unmanaged", chosen.node, "", unmanaged_ancestor(resource), other.node)
         if mine < best:
@@ -366,6 +368,8 @@ class _Explainer:
             if node.maintenance:
                 return [Reason("node-maintenance", node=node.name)]
         if resource.maintenance:
+            while resource.parent is not None and resource.parent.maintenance:
+                resource = resource.parent
             return [Reason("resource-maintenance", resource.base_id)]
         if options.fencing_enabled and not cluster.fence_device_exists:
             return [Reason("no-fence-device")]
@@ -437,6 +441,7 @@ _EVERYWHERE = frozenset(
     }
 )
 """Reasons that are the same on every node and are therefore reported only once."""
+_MAINTENANCE = frozenset({"maintenance-mode", "node-maintenance", "resource-maintenance"})
 _STATES = frozenset({"offline", "unclean", "standby", "standby-on-fail", "pending", "shutdown", "node-maintenance"})
 
 

@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
+from functools import cached_property
 
 from msgspec import Struct
 
+from cib.catalogue.supported_resource_classes import is_of_pacekeeper
+from cib.document import Document
 from ipc.status_notices import CLAIM, OTHER
 from manage.common.suggested_fix import Remedy, remedy
 from manage.state.status.model import ClusterStatus, NodeView, ResourceView
+from pengine.local_timezone import process_zone
+from pengine.unpack import unpack
+lazy from manage.state.simulation.placement_explanation import text_lines
+lazy from pengine.explain.first_cause import CauseTracer
+lazy from pengine.explain.resource_placement import NothingToExplain
+lazy from pengine.scheduler import schedule
 
 _NOTICE_CODES = ("state", "configuration", "migration-target", CLAIM)
 """The kinds of notice that can explain why a resource is not running."""
@@ -35,7 +45,8 @@ class Hindrances:
     The histories, failures and notices are indexed once, so that a query reads only those of its own resource.
     """
 
-    def __init__(self, status: ClusterStatus, node: str = "") -> None:
+    def __init__(self, status: ClusterStatus, document: Document, node: str = "") -> None:
+        self._document = document
         self._node = node
         self._nodes = [each for each in status.nodes if node in ("", each.name)]
         self._failures: dict[tuple[str, str], list[Hindrance]] = {}
@@ -52,17 +63,43 @@ class Hindrances:
         found = list(_settings(view))
         if self._node and any(each.health_colour == "red" for each in self._nodes):
             found.append(Hindrance("unhealthy", "true", f"'{view.id}' cannot run on {self._node}, which is unhealthy"))
-        for node in self._nodes:
-            found += self._on_node(view, node)
-        return found + self._notices.get(view.id, [])
+        failures = [each for node in self._nodes if node.online for each in self._failures_on(view, node)]
+        notices = self._notices.get(view.id, [])
+        missing = next((each for each in view.primitives() if self._is_missing(each)), None)
+        if missing is None:
+            return found + failures + notices
+        if not (found or failures or notices):
+            found = self._scheduler_reasons(missing)
+        return [*found, *(each for node in self._nodes for each in _node_states(node)), *failures, *notices]
 
-    def _on_node(self, view: ResourceView, node: NodeView) -> list[Hindrance]:
-        if not node.online:
-            return [_other(f"{node.name} is offline{f': {node.absent}' if node.absent else ''}")]
-        found = [_other(f"{node.name} is in standby")] if node.standby else []
+    def _is_missing(self, primitive: ResourceView) -> bool:
+        return not any(self._node in ("", each.name) for each in primitive.nodes)
+
+    def _failures_on(self, view: ResourceView, node: NodeView) -> Iterator[Hindrance]:
         if node.name in view.probe_failures:
-            found.append(_other(f"its probe failed on {node.name}: {view.probe_failures[node.name]}"))
-        return found + self._failures.get((view.id, node.name), [])
+            yield _other(f"its probe failed on {node.name}: {view.probe_failures[node.name]}")
+        yield from self._failures.get((view.id, node.name), ())
+
+    def _scheduler_reasons(self, primitive: ResourceView) -> list[Hindrance]:
+        """Return the first line of `crm explain`, which also covers constraints and dependencies."""
+        try:
+            return [_other(line) for line in text_lines(self._tracer.explain(primitive.id, self._node or None))[:1]]
+        except NothingToExplain:
+            return []
+
+    @cached_property
+    def _tracer(self) -> CauseTracer:
+        state = unpack(self._document, process_zone(), as_run=is_of_pacekeeper(self._document.root))
+        return CauseTracer(schedule(state, int(time.time()), complete=True).cluster)
+
+
+def _node_states(node: NodeView) -> Iterator[Hindrance]:
+    if node.unclean:
+        yield _other(f"{node.name} is unclean: it has failed and has not been fenced")
+    elif not node.online:
+        yield _other(f"{node.name} is offline{f': {node.absent}' if node.absent else ''}")
+    elif node.standby:
+        yield _other(f"{node.name} is in standby")
 
 
 def _settings(view: ResourceView) -> Iterator[Hindrance]:

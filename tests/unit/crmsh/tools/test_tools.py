@@ -27,6 +27,7 @@ from crmsh.tools import (
 from crmsh.tools.xpath_queries import literal
 from manage.common.option_parser import NONE, REQUIRED, Option, UsageError, parse
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
+from tests.unit.crmsh.shell import run
 
 
 @pytest.fixture
@@ -434,6 +435,24 @@ def test_crm_resource_explains_why_a_resource_is_stopped(cib: Path, capsys: Capt
     assert '<reason running="false">\n    <check id="db" remain_stopped="true"/>' in capsys.readouterr().out
     assert crm_resource.main(["-Y", "-r", "vip", "-N", "alpha"]) == 0
     assert capsys.readouterr().out == "Resource vip is running on host alpha\n"
+
+
+def test_crm_resource_names_the_constraint_that_stops_a_member(cib: Path, capsys: Captured) -> None:
+    members = "".join(f'<primitive id="{name}" class="ocf" provider="pacekeeper" type="Dummy"/>' for name in "ab")
+    ban = '<rsc_location id="never" rsc="a" node="alpha" score="-INFINITY"/></constraints>'
+    text = cib.read_text().replace("</resources>", f'<group id="g">{members}</group></resources>')
+    cib.write_text(text.replace("</constraints>", ban))
+    for arguments in ("-r g", "-r a -N alpha"):
+        assert crm_resource.main(["--why", *arguments.split()]) == 0
+        assert "never" in capsys.readouterr().out
+    assert crm_resource.main(["--why", "-r", "vip"]) == 0
+    assert capsys.readouterr().out == "Resource vip is running on alpha\n"
+
+
+def test_advice_ends_the_maintenance_of_the_whole_group(cib: Path) -> None:
+    explained = run(cib, "maintenance on site", "explain vip").out
+    assert "crm resource maintenance site off" in explained
+    assert "crm resource manage" not in explained
 
 
 def test_crm_resource_reports_failure_limits_and_the_start_result(cib: Path, capsys: Captured) -> None:
