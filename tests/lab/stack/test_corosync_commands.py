@@ -186,7 +186,7 @@ def test_health_reports_corosync_faults_and_second_link_allows_address_change() 
         site.do(f"{NO_FIREWALL}; crm cluster stop", "node3")
 
         # With one of three off, no other one may go; and who missed a change of the list stays out.
-        assert "no quorum when node2 has stopped" in refused(site, "crm cluster leave -y", "node2")
+        assert "would not be a majority" in refused(site, "crm cluster leave -y", "node2")
         site.do("crm corosync set totem.config_version 20; crm corosync push node2; crm corosync reload")
         site.ask("crm cluster start", "node3")
         site.says("crm corosync log", "is different than my config version", on="node3")
