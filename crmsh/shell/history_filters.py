@@ -140,7 +140,7 @@ def info(session: ShellSession, arguments: list[str]) -> None:
     )
     session.report(overview, "\n".join(lines))
     if history.source.live:
-        session.info("to include the other nodes, run 'crm report DEST', then 'crm history source DEST'")
+        session.info("to include the other nodes, run 'crm report DEST', then 'crm -H DEST history'")
 
 
 def _configured_names(history: HistoryBrowser) -> tuple[list[str], list[str]]:

@@ -77,7 +77,7 @@ def report(session: ShellSession, arguments: list[str]) -> None:
         return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
     session.report(Files([str(made)]), str(made))
     session.info(
-        f"run 'crm history source {shlex.quote(str(made))}' to examine the report; its file "
+        f"run 'crm -H {shlex.quote(str(made))} history' to examine the report; its file "
         f"{ANALYSIS} summarises the findings"
     )
 
