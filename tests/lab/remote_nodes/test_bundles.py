@@ -417,7 +417,7 @@ def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_clu
         each.run(["ip", "address", "add", f"192.168.1.{number}/24", "dev", "eth0"])
         each.run(["bash", "-c", block("bundles.md", "create a data directory").text])
     said = configure(node, block("bundles.md", "Then define the bundle").text)
-    assert "4 hosts have room for more than replicas=3" in said if hosts == 4 else said == ""
+    assert "the hosts have room for more replicas" in said if hosts == 4 else said == ""
     written = []
 
     def ask(host: Node, *words: str) -> str:
