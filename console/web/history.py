@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from datetime import datetime
 from functools import partial
 from urllib.parse import quote
@@ -120,7 +121,7 @@ class HistoryQueries:
         current = b"" if place.source is not None else await self._engine.run(lambda: _document(request))
         found = await self._everywhere.ask(
             request, place, path_here("report", since=since, until=until), ReportPart,
-            lambda archive: part_of(archive, since, until, current),
+            lambda archive: part_of(archive, since, until, current, os.environ.get("TZ", "")),
         )  # fmt: skip
         if HERE in request.query_params and found.parts:
             return found.parts[0]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import tarfile
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -34,15 +33,18 @@ class ReportPart(Struct, frozen=True):
     missing: list[Missing]
 
 
-def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b"") -> ReportPart:
-    """Pack one node's history for a time range. `current` is its active CIB, if available. Raises Failure."""
+def part_of(archive: NodeArchive, since: float, until: float, current: bytes, tz: str) -> ReportPart:
+    """Pack one node's history for a time range. Raises Failure.
+
+    `current` is its active CIB, if available, and `tz` is the value of the environment variable TZ.
+    """
     masking = Masking()
     window, missing = read_entries(archive, since, until, most=LOG_BYTES_MAX)
     if window.since > since:
         missing.append(Missing(archive.node, "the log exceeds the size limit for console reports", window.since))
     cib = masking.document(current)  # The log is searched for values from the CIB.
     log = "".join(f"{masking.text(entry.line)}\n" for entry in window.entries)
-    files = [(LOG_NAMES[0], log.encode(), until), (ZONE_FILE, zone_name(os.environ.get("TZ", "")).encode(), until)]
+    files = [(LOG_NAMES[0], log.encode(), until), (ZONE_FILE, zone_name(tz).encode(), until)]
     if current:
         files.append(("cib.xml", cib, until))
     files += _documents(INPUTS, archive.inputs, since, until)
