@@ -123,7 +123,7 @@ class Ledger:
         for position in range(self._indexed, len(self._rows)):
             self._positions.setdefault(self._rows[position][0], []).append(position)
         self._indexed = len(self._rows)
-        found = []
+        found: list[Contribution] = []
         for position in self._positions.get(resource, ()):
             _, index, source, constraint, amount, result = self._rows[position]
             names = (self._names[place] for place in (self._bans[position] if index < 0 else (index,)))

@@ -59,6 +59,7 @@ def test_rows_share_a_cluster_unless_they_need_a_pdu():
     assert faults_by_cluster(rows) == {
         Cluster("pacekeeper-measured", 2, has_pdu=False): ["hang"],
         Cluster("pacekeeper", 2, has_pdu=False): ["hang"],
+        Cluster("pacekeeper-equal", 2, has_pdu=False): ["hang"],
         Cluster("pacemaker", 2, has_pdu=False): ["hang"],
         Cluster("pacekeeper", 2, has_pdu=True): ["pulled-cord", "outlet-off"],
         Cluster("pacemaker", 2, has_pdu=True): ["pulled-cord", "outlet-off"],

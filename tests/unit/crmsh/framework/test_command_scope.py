@@ -156,7 +156,7 @@ def test_unnamed_shadow_is_unique_and_temporary(cib: Path, monkeypatch: pytest.M
     assert crm.main(["cib", "new"]) == 0
     assert [script(monkeypatch, f"cib new\n{NEW}") for _ in range(2)] == [0, 0]
     assert cib.read_text() == CLUSTER
-    assert [each.name for each in (cib.parent / "CIB_shadow_dir").iterdir()] == ["shadow.tmp"]
+    assert {each.name for each in (cib.parent / "CIB_shadow_dir").iterdir()} == {"shadow.tmp", "origin.tmp"}
     assert script(monkeypatch, f"cib new\n{NEW}cib commit tmp\n") == 0
     assert 'id="z"' in cib.read_text()
 

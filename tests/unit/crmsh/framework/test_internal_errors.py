@@ -19,7 +19,7 @@ def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("CIB_file", str(path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
-    def broken(*_: object) -> None:
+    def broken(*_: object, **_options: object) -> None:
         raise KeyError("nonsense")
 
     monkeypatch.setattr(node, "read_copy", broken)
@@ -49,7 +49,7 @@ def test_internal_error_prints_one_line_and_the_session_continues(
 def test_request_that_the_controller_rejects_is_not_reported_as_a_bug(
     cib: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def rejected(*_: object) -> None:
+    def rejected(*_: object, **_options: object) -> None:
         raise ClientError(1, "the request was rejected", ("  the reason",))
 
     monkeypatch.setattr(node, "read_copy", rejected)
