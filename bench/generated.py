@@ -192,7 +192,8 @@ class _Cluster:
                 inside = _primitive(number, "Stateful")
                 meta = (
                     f'<meta_attributes id="cl{number}-meta"><nvpair id="cl{number}-promotable" name="promotable" '
-                    'value="true"/></meta_attributes>'
+                    f'value="true"/><nvpair id="cl{number}-unmonitored" name="default-monitor" value="false"/>'
+                    "</meta_attributes>"  # Pacemaker adds no monitor for the promoted role.
                 )
             self._cloned[f"r{number}"] = promotable
             self._resources.append(f'<clone id="cl{number}">{meta}{inside}</clone>')
