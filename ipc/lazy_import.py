@@ -51,13 +51,23 @@ def on_demand(module: str, *, preload: bool = True) -> _Module:
     return _Module(module)
 
 
-def skip_package_init(package: str) -> None:
+def defer_package_init(package: str) -> None:
     """Make a package's modules importable without running its `__init__.py`, which would import all of them.
 
-    The names that `__init__.py` defines are then missing in the whole process, so only an entry point may call this.
+    That file runs when one of its own names is first used.
     """
-    if package not in sys.modules and (spec := find_spec(package)) is not None:
-        sys.modules[package] = module_from_spec(spec)
+    if package in sys.modules or (spec := find_spec(package)) is None or (loader := spec.loader) is None:
+        return
+    module = sys.modules[package] = module_from_spec(spec)
+
+    def run_init(name: str) -> object:
+        if name.startswith("__") or find_spec(f"{package}.{name}") is not None:
+            raise AttributeError(name)  # `from package import name` then imports the submodule.
+        vars(module).pop("__getattr__", None)
+        loader.exec_module(module)
+        return getattr(module, name)
+
+    vars(module)["__getattr__"] = run_init
 
 
 def import_deferred_modules(*, including_rare: bool = False) -> None:

@@ -4,6 +4,8 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from ipc.lazy_import import defer_package_init
+
 
 @contextmanager
 def startup_imports(module_name: str) -> Iterator[None]:
@@ -15,6 +17,7 @@ def startup_imports(module_name: str) -> Iterator[None]:
     if module_name != "__main__":
         yield
         return
+    defer_package_init("pyroute2")  # The daemons use a sixth of its modules, and the others take 10 MiB.
     gc.disable()
     try:
         yield

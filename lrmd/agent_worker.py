@@ -32,6 +32,7 @@ from typing import NoReturn
 
 import msgspec
 
+from ipc.lazy_import import defer_package_init
 from ipc.log.rotation import follow_rotation
 from ipc.system import syscalls
 from ipc.system.process_priority import reset_priority
@@ -103,6 +104,7 @@ def main(descriptor: int) -> None:
     os.umask(0o022)
     # a collection in a forked process would touch, and so copy, every page of the heap
     gc.disable()
+    defer_package_init("pyroute2")
     worker = AgentWorker(control)
     with contextlib.suppress(ConnectionError):
         worker.serve()

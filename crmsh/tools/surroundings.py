@@ -11,7 +11,7 @@ import msgspec
 
 from cib.document import Document
 from crmsh.tools.json_queries import run_inspection
-from ipc.lazy_import import skip_package_init
+from ipc.lazy_import import defer_package_init
 from ipc.transport.safe_decoding import from_json
 from manage.cib_backend import LiveBackend, own_name
 from manage.health.failover_readiness.node_facts import Scope
@@ -34,7 +34,7 @@ def main() -> None:
 
     Each line is flushed immediately, so that it is not lost if a later check times out.
     """
-    skip_package_init("pyroute2")  # The checks use a fifth of its modules.
+    defer_package_init("pyroute2")  # The checks use a fifth of its modules.
     scope = from_json(question, Scope) if (question := sys.stdin.buffer.read()) else None
     # Naming a function imports its module. That takes seconds on an overloaded node, so it precedes the time limits.
     _ = inspect_local_node if scope is None else check_local_node

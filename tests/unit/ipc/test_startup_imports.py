@@ -1,6 +1,8 @@
 """Garbage collection during and after the imports of an entry point."""
 
 import gc
+import subprocess
+import sys
 
 from ipc.startup_imports import startup_imports
 
@@ -26,3 +28,17 @@ def test_importing_an_entry_point_does_not_affect_the_collector() -> None:
         assert gc.isenabled()
         imported = []
     assert is_scanned(imported)
+
+
+def test_deferred_package_runs_its_init_only_for_its_own_names():
+    script = """
+import sys
+from ipc.lazy_import import defer_package_init
+defer_package_init("pyroute2")
+import heartbeat.daemon.native_stack, lrmd.daemon, ocf.IPaddr2
+from pyroute2 import netns
+assert "pyroute2.ndb" not in sys.modules
+from pyroute2 import IPRoute
+assert "pyroute2.ndb" in sys.modules
+"""
+    subprocess.run([sys.executable, "-c", script], check=True)
