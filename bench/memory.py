@@ -44,13 +44,12 @@ def measure_node(node: Node, title: str, seconds: int) -> tuple[MemoryUse, float
     return total, sum(used.values())
 
 
-def without_tool_server(node: Node) -> MemoryUse:
-    """Return the memory of a node's daemons after ending the tool server, which would exit by itself when unused."""
+def end_tool_server(node: Node) -> None:
+    """End the tool server that the setup's commands may have started. It would exit by itself after 30 s."""
     for pid, command in node.processes():
         if "crmsh.warm" in command:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
-    return measure_node(node, "without the tool server", 1)[0]
 
 
 def _name(command: list[str]) -> str:

@@ -251,9 +251,9 @@ def run_fault(
 
 def idle_usage(node: Node, seconds: int) -> str:
     """Describe the CPU usage and proportional set size of a node's cluster daemons."""
-    with_tools, percent = memory.measure_node(node, "idle", seconds)
-    mib = memory.without_tool_server(node).pss_kib / 1024
-    return f"{percent:.2f}% of a core, {mib:.0f} MiB, or {with_tools.pss_kib / 1024:.0f} MiB with the tool server"
+    memory.end_tool_server(node)
+    used, percent = memory.measure_node(node, "idle", seconds)
+    return f"{percent:.2f}% of a core, {used.pss_kib / 1024:.0f} MiB"
 
 
 if __name__ == "__main__":
