@@ -210,4 +210,4 @@ def test_haclient_users_run_agents_unprivileged_and_get_clear_denials(make_clust
         done = run_as(node, "member", line)
         assert (done.returncode, "Traceback" in done.stderr) == (0, False), done.stderr
     assert done.stdout.split() == ["m", "n"]
-    assert run_as(node, "member", "stat -c %a .cib/*").stdout.split() == ["600", "600"]
+    assert run_as(node, "member", "stat -c %a .cib/*").stdout.split() == ["600"] * 3
