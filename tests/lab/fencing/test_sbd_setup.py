@@ -23,7 +23,7 @@ WATCHES = (
     "manage/fencing/sbd/setup/changes.py",
     "manage/fencing/sbd/setup/preconditions.py",
 )
-LEASE_WAIT_S = 16
+LEASE_WAIT_S = 18
 """How long after the detection the second window of a pair's fencing lease opens."""
 UNITS = {
     "sbd.service.d/harmless.conf": (
