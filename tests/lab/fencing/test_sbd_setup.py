@@ -108,7 +108,7 @@ def test_fence_device_is_enabled_only_while_every_node_watches_its_disks() -> No
         assert "SBD fencing is disabled" in site.ask("crm -F sbd device add /dev/two")
         assert "no SBD fence device is enabled" in site.ask("crm cluster health sbd")
         site.do(repaired, "node2")
-        site.do("crm -F cluster init sbd -s /dev/two; crm configure property fencing-timeout=20")
+        site.do("crm -F cluster init sbd -s /dev/two; crm -F configure property fencing-timeout=20")
         assert "fencing times out" in site.ask("crm cluster health sbd")
         site.do("crm cluster health sbd --fix")
         assert all("watcher: /dev/two" in each for each in site.everywhere("pgrep -ax sbd"))
