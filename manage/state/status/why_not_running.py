@@ -66,7 +66,8 @@ class Hindrances:
         failures = [each for node in self._nodes if node.online for each in self._failures_on(view, node)]
         notices = self._notices.get(view.id, [])
         missing = next((each for each in view.primitives() if self._is_missing(each)), None)
-        if missing is None:
+        has_instance = view.kind in ("clone", "bundle") and any(each.name == self._node for each in view.running_on())
+        if missing is None or has_instance:
             return found + failures + notices
         if not (found or failures or notices):
             found = self._scheduler_reasons(missing)

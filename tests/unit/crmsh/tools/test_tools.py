@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from bench.generated import shaped
 from crmsh.shell import crm
 from crmsh.tools import (
     attrd_updater,
@@ -447,6 +448,12 @@ def test_crm_resource_names_the_constraint_that_stops_a_member(cib: Path, capsys
         assert "never" in capsys.readouterr().out
     assert crm_resource.main(["--why", "-r", "vip"]) == 0
     assert capsys.readouterr().out == "Resource vip is running on alpha\n"
+
+
+def test_crm_resource_gives_no_reason_for_a_clone_that_runs_on_the_node(cib: Path, capsys: Captured) -> None:
+    cib.write_text(shaped("primitives", 10))
+    assert crm_resource.main(["--why", "-r", "cl6", "-N", "node2"]) == 0
+    assert capsys.readouterr().out == "Resource cl6 is running on host node2\n"
 
 
 def test_advice_ends_the_maintenance_of_the_whole_group(cib: Path) -> None:
