@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from cib.tree.elements import Tree
-from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, parse_xml, tag_of, to_line
+from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, parse_xml, tag_of, to_line, to_text
 from ipc.access.secret_masking import MASK
 from manage.common.crm_syntax_errors import LanguageError
 from manage.configuration.editing.comments import (
@@ -247,7 +247,7 @@ def _reject_differing_copy(thing: ConfigurationObject, nested: dict[str, Element
     if isinstance(thing, (Properties, Node, Monitor)) or (member := nested.get(thing.id)) is None:
         return
     if isinstance(thing, RawXml):
-        is_same = "".join(to_line(member).split()) == "".join(to_line(parse_xml(thing.text)).split())
+        is_same = to_text(member) == to_text(parse_xml(thing.text))
     else:
         try:
             is_same = write(read(member)) == write(thing)

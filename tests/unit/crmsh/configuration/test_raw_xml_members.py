@@ -38,6 +38,13 @@ def test_edit_of_one_of_two_copies_is_rejected(tmp_path: Path) -> None:
     assert "'ga' differs from its copy in the XML" in run(cib, f"configure load update {export}").err
 
 
+def test_two_copies_in_xml_must_have_the_same_spaces_in_their_values(tmp_path: Path) -> None:
+    cib, export = exported(tmp_path, TWO_NODES.replace("<resources>", GROUP.format(group=MULTILINE, member=MULTILINE)))
+    assert "differs" not in run(cib, f"configure load update {export}").err
+    export.write_text(export.read_text().replace("one&#10;two", "one &#10;two", 1))
+    assert "'gb' differs from its copy in the XML" in run(cib, f"configure load update {export}").err
+
+
 def test_apply_accepts_a_saved_node_in_xml(tmp_path: Path) -> None:
     cib, export = exported(tmp_path, TWO_NODES.replace('<node id="beta"', f'<node {MULTILINE} id="beta"'))
     assert "xml <node" in export.read_text()
