@@ -43,7 +43,8 @@ def error_lines(sources: Iterable[str], operation: Operation, traits: AgentTrait
 def mask_parameters(text: str, operation: Operation, traits: AgentTraits | None, stashed: Iterable[str] = ()) -> str:
     """Mask the values of an operation's secret parameters in a text. `stashed` has the values from secret files."""
     secrets = {*_secret_values(operation, traits), *(line for value in stashed for line in value.splitlines())}
-    for secret in sorted(filter(None, secrets), key=len, reverse=True):  # A secret may contain a shorter one.
+    # Mask the longest first, because a secret may contain a shorter one.
+    for secret in sorted(filter(None, secrets), key=lambda each: (-len(each), each)):
         text = text.replace(secret, MASK)
     return text
 
