@@ -289,7 +289,8 @@ class Forecaster:
             fates = list(self._explained(fates, ending, ways))
         arrivals = [each for fate in fates for each in fate.arrivals]
         troubles += self._dangers(lost, ending, fates, device)
-        ways[:0] = (mend for _, mend in troubles)  # The text abbreviates the advice for individual services.
+        # The advice about risks comes first, because the text output shows only the first few lines of advice.
+        ways[:0] = (advice for _, advice in troubles)
         is_untried = any(not each.last_at for each in arrivals)
         if is_untried and not ways:
             ways.append(remediation_advice.try_failover(lost))

@@ -31,7 +31,7 @@ def print_review(session: ShellSession, review: Review) -> None:
     change = review.change
     services = None if review.effects is None else review.effects.services
     diff = exact_differences(change.base, change.cib, ("current", "after the commit"), session.obscured)
-    lines = list(map(as_one_message, diff))  # This would also escape the colours.
+    lines = list(map(as_one_message, diff))  # Escape control characters before adding the colour codes.
     if has_colours(session.err_stream, session.display):
         lines = [f"\x1b[{_DIFF_COLOURS.get(line[:1], '0')}m{line}\x1b[0m" for line in lines]
     session.err_stream.writelines(f"{line}\n" for line in lines)
